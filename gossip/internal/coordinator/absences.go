@@ -15,7 +15,7 @@ type absences struct {
 	timeout time.Duration // see PeerTimeout
 
 	missing      []absence     // sorted by timedOutAt; each name appears once
-	smallerUntil time.Duration // until this time, this node counts as on the smaller side and grants no ids
+	smallerUntil time.Duration // until this time, this node is on the smaller side and does not grant free ids
 }
 
 // absence is what this node remembers about a missing node.
@@ -30,10 +30,10 @@ func newAbsences(timeout time.Duration) absences {
 	return absences{timeout: timeout, smallerUntil: longAgo}
 }
 
-// add records that p has timed out. The caller must already have marked p as gone in m.
+// add records that p has timed out. Call members.markGone for p first.
 func (as *absences) add(p *peer, contactAt time.Duration, m *members, now time.Duration) {
-	// p may already be missing: a node that is gone is checked again when another node names it, and can then
-	// time out a second time.
+	// p may already be missing, because a Hello that names a timed-out node can make this node check it
+	// again. If p then times out a second time, update only its last contact.
 	if i := slices.IndexFunc(as.missing, func(a absence) bool { return a.Name == p.Name }); i >= 0 {
 		as.missing[i].contactAt = contactAt
 		return
@@ -66,9 +66,9 @@ func (as *absences) unreplaced(m *members) []absence {
 	})
 }
 
-// recent returns the nodes that have timed out in the last 30 s, to be named in a Hello. The period is well
-// below forgetAfter, so a coordinator that has also timed these nodes out still remembers them as gone, and
-// does not add them as new nodes.
+// recent returns the nodes that have timed out in the last 30 s, so that a Hello can name them. A coordinator
+// that has also timed them out remembers them for forgetAfter, which is twice as long. It therefore does not
+// mistake them for new nodes.
 func (as *absences) recent(now time.Duration) (peers []Peer) {
 	for _, a := range as.missing {
 		if now-a.timedOutAt < forgetAfter/2 {
@@ -94,22 +94,23 @@ func (as *absences) update(m *members, now time.Duration) {
 	if excess := len(lostAt) - remaining; excess > 0 {
 		as.smallerUntil = lostAt[excess-1] + wait
 	} else {
-		// Enough hosts are present, but let a running wait continue for up to one more time-out. When a
-		// netsplit heals, the nodes return one by one, and the holder of an id may be the last
-		// (rule Healing).
+		// Enough hosts are present. If this node was on the smaller side until now, keep blocking grants for
+		// up to one more time-out. When a netsplit heals, the nodes return one by one, and the holder of an
+		// id may return last (rule Healing).
 		as.smallerUntil = min(as.smallerUntil, now+as.timeout)
 	}
 }
 
-// lostHosts finds the hosts whose nodes are all missing. It returns the time at which the last node of each
-// such host timed out, in ascending order, and the number of hosts that are still present.
+// lostHosts finds the hosts whose nodes are all missing. For each such host, lostAt contains the time at
+// which its last node timed out, in ascending order. remaining is the number of hosts that are still present.
 func lostHosts(missing []absence, present []Peer) (lostAt []time.Duration, remaining int) {
 	nodes := slices.Clip(present)
 	for _, a := range missing {
 		nodes = append(nodes, a.Peer)
 	}
 	hostOf, count := numberHosts(nodes)
-	remaining = slices.Max(hostOf[:len(present)]) + 1 // the present nodes come first, so their hosts are numbered first
+	// The present nodes come first in the slice, so their hosts have the lowest numbers.
+	remaining = slices.Max(hostOf[:len(present)]) + 1
 
 	timedOutAt := make([]time.Duration, count)
 	for i, a := range missing {

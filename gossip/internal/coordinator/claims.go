@@ -16,11 +16,11 @@ type ownClaims struct {
 	byNumber map[uint64]Claim // by Claim.Number; a claim is deleted when it ends
 	last     uint64           // the number of the newest claim; zero before the first claim
 
-	// These are used only with a quorum. A lease lapses when this node loses its quorum, and expires when the
-	// child's time to stop has passed as well (rule Lapse).
-	expiries    map[uint64]time.Duration // by claim number, when each lapsed lease expires; the claim stays in byNumber
-	nextExpiry  time.Duration            // checkExpiries need not scan expiries before this time
-	hasWithheld bool                     // some claim may be withheld; if false, stopWithholding need not scan
+	// These fields are used only with a quorum. A lease lapses when this node loses its quorum. It expires
+	// Claim.StopWithin later, when its child must have stopped (rule Lapse).
+	expiries    map[uint64]time.Duration // when each lapsed lease in byNumber expires, by claim number
+	nextExpiry  time.Duration            // no further lease expires before this time; saves checkExpiries a scan
+	hasWithheld bool                     // false if no claim has Claim.withheld set; saves stopWithholding a scan
 }
 
 func newOwnClaims() ownClaims {
@@ -35,7 +35,8 @@ func (o *ownClaims) has(number uint64) bool {
 	return ok
 }
 
-// submitted returns the claims that the coordinator must know, oldest first: all except the withheld claims.
+// submitted returns the claims to send to the coordinator, oldest first. It leaves out the claims that are
+// withheld until this node reaches its quorum.
 func (o *ownClaims) submitted() []Claim {
 	claims := slices.SortedFunc(maps.Values(o.byNumber), func(a, b Claim) int { return cmp.Compare(a.Number, b.Number) })
 	return slices.DeleteFunc(claims, func(c Claim) bool { return c.withheld })
@@ -68,7 +69,8 @@ func (o *ownClaims) stopWithholding() (claims []Claim) {
 }
 
 // grant stores the token that the coordinator has granted to an existing claim, and returns the claim. The
-// result also carries the id's last failure and WasForgotten from the decision; those two are not stored.
+// returned claim also carries Condition.Failure and WasForgotten from the coordinator's decision, but the
+// stored claim does not.
 func (o *ownClaims) grant(decision Claim) Claim {
 	c := o.byNumber[decision.Number]
 	c.Token, c.Won = decision.Token, decision.Won
@@ -133,9 +135,9 @@ func (o *ownClaims) acceptMove(request Claim) bool {
 	return true
 }
 
-// lapse records that the lease c lapsed at the given time, because this node lost its quorum. It returns
-// false if c is only waiting, or has already lapsed. The claim is kept until it is released, so that no other
-// node takes over early if the netsplit heals while the child is still stopping.
+// lapse records that the lease c has lapsed because this node lost its quorum. The argument since is the time
+// of the lapse. lapse returns false if c is not a lease, or has already lapsed. The claim is kept until it is
+// released, so that no other node takes over early if the netsplit heals while the child is still stopping.
 func (o *ownClaims) lapse(c Claim, since time.Duration) bool {
 	if c.Token == 0 || o.hasLapsed(c.Number) {
 		return false
@@ -156,9 +158,9 @@ func (o *ownClaims) hasExpired(number uint64, now time.Duration) bool {
 	return lapsed && now >= expiry
 }
 
-// checkExpiries returns the numbers of all expired leases in ascending order. It may return nil if no further
-// lease has expired since the last call: every Ready calls it, and all leases lapse at once, so a scan on
-// each call would be too expensive.
+// checkExpiries returns the numbers of all expired leases in ascending order. It may return nil instead if no
+// further lease has expired since the last call. That saves a scan in every Ready, which would be expensive
+// because all leases lapse at once.
 func (o *ownClaims) checkExpiries(now time.Duration) (expired []uint64) {
 	if now < o.nextExpiry {
 		return nil

@@ -12,7 +12,7 @@ const (
 
 // clock keeps a node's two kinds of time. Time-outs use local time, a time.Duration on the node's monotonic
 // clock. Messages, records and tokens use cluster time, an int64 of nanoseconds since 1970 that follows the
-// fastest wall clock in the cluster.
+// clock that is furthest ahead in the cluster.
 type clock struct {
 	now    time.Duration // local time, which keeps running while the machine is suspended
 	offset int64         // cluster time minus local time; it never decreases
@@ -30,8 +30,8 @@ func (c clock) toCluster(local time.Duration) int64 { return c.offset + int64(lo
 
 func (c clock) toLocal(clusterTime int64) time.Duration { return time.Duration(clusterTime - c.offset) }
 
-// display converts a local time to a time.Time for status and logs. It truncates to seconds, because catchUp
-// keeps raising the offset slightly, and the same event should always show the same time.
+// display converts a local time to a time.Time for logs and `highlander status`. It truncates to seconds,
+// because catchUp keeps raising the offset slightly, and the same event should always show the same time.
 func (c clock) display(local time.Duration) time.Time {
 	return time.Unix(0, c.toCluster(local)).Truncate(time.Second)
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// confirmRetry is how long the coordinator waits for the followers that it first asked to store a save. After
-// that it asks all followers.
+// confirmRetry is how long the coordinator waits for the followers that it has chosen to store a save. If too
+// few have stored the save by then, the coordinator asks all followers to store it.
 const confirmRetry = 500 * time.Millisecond
 
 // confirmations tracks the saves that the coordinator has applied to its table but not yet confirmed to the
@@ -56,7 +56,8 @@ func (c *confirmations) noteStored(number uint64, p *peer) *unconfirmedSave {
 
 func (c *confirmations) remove(save *unconfirmedSave) { delete(c.saves, save.number) }
 
-// overdue returns the saves for which followers were last asked at least confirmRetry ago, oldest first.
+// overdue returns the overdue saves, oldest first. A save is overdue if confirmRetry has passed since the
+// coordinator last asked followers to store it.
 func (c *confirmations) overdue(now time.Duration) (saves []*unconfirmedSave) {
 	for _, save := range c.saves {
 		if now-save.askedAt >= confirmRetry {
@@ -71,8 +72,9 @@ func (c *confirmations) removeAll(from *peer) {
 	maps.DeleteFunc(c.saves, func(_ uint64, save *unconfirmedSave) bool { return save.from == from })
 }
 
-// ask selects the candidates to which the coordinator must send the save now, and records them as asked. It
-// skips those that cannot accept records, have stored the save, or were asked on their current stream.
+// ask returns the candidates that the coordinator must now ask to store the save, and records their streams
+// in askedOn. It skips a candidate that cannot accept records, has already stored the save, or has already
+// been asked to store it on its current stream.
 func (s *unconfirmedSave) ask(candidates []*peer, now time.Duration) (asked []*peer) {
 	s.askedAt = now
 	for _, p := range candidates {

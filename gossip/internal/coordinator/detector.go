@@ -18,17 +18,18 @@ type detector struct {
 	starvedAt time.Duration // when this process was last starved of CPU time or descriptors, or woke from a stall
 }
 
-// contact is the detector's state for one peer.
+// contact is the detector's state for one peer: its timers, and its last signs of life.
 type contact struct {
-	// When the two time-outs started. Each Ready restarts a timer unless this node is waiting for the peer's
-	// answer or claims, respectively.
+	// The starts of the answer timer and the claims timer: when this node began to wait for the peer's answer
+	// to a check, and for the peer's claims. Every Ready restarts a timer unless this node is waiting for
+	// that answer or those claims.
 	answerDueSince time.Duration
 	claimsDueSince time.Duration
 
 	// The last signs of life.
 	contactAt     time.Duration // when anything last arrived from the peer
 	reachedAt     time.Duration // when this node sent the newest ping or check that the peer has answered
-	acceptedAt    time.Duration // when a check was last seen accepted by the peer's machine, but unanswered
+	acceptedAt    time.Duration // when the driver last reported an open connection for a check, with no answer yet
 	lastMessageAt time.Duration // when the peer's last message arrived on a stream; zero if none has
 
 	// hungUp is true if the peer's kernel has closed its stream (see Node.HungUp). The next greeting or
@@ -63,8 +64,8 @@ func (c *contact) noteAnswer(askedAt, now time.Duration) {
 	c.contactAt, c.reachedAt = now, max(c.reachedAt, askedAt)
 }
 
-// inheritAnswer copies the time of the last answer from a peer on the same host that is now gone, so that the
-// answer still counts for the host.
+// inheritAnswer takes over reachedAt from a sibling that is gone, if the sibling's time is later. The
+// sibling's last answer then keeps their host counted towards this node's quorum.
 func (c *contact) inheritAnswer(sibling *contact) {
 	c.reachedAt = max(c.reachedAt, sibling.reachedAt)
 }
@@ -108,8 +109,8 @@ func newDetector(timeout, patience time.Duration) detector {
 }
 
 // mustCheck reports whether this node must check p itself instead of relying on memberlist. That is the case
-// when memberlist does not report p alive, or when this node is waiting for p's claims or for the first
-// message from p as its coordinator.
+// when memberlist does not report p alive. It is also the case when this node is the coordinator and waits
+// for p's claims, or when p is the coordinator and has not yet sent a message on the current stream.
 func (d *detector) mustCheck(p *peer, m *members, coordinatorAnswered bool, now time.Duration) bool {
 	isUnlisted := p.presence < listed
 	switch {
@@ -122,18 +123,19 @@ func (d *detector) mustCheck(p *peer, m *members, coordinatorAnswered bool, now 
 	case p == m.coordinator:
 		return isUnlisted || !coordinatorAnswered
 	}
-	// Between two followers, allow memberlist one time-out to report p, and then check p directly. memberlist
-	// considers a slow node dead, and so never reports it to a node that joins later.
+	// Both this node and p are followers. Give memberlist one time-out to report p alive, and then check p
+	// directly. The report may never come: memberlist considers a slow node dead, and does not tell new nodes
+	// about it.
 	return isUnlisted && now-p.since > d.timeout
 }
 
 // probe returns the nodes of another host to ping and to check, so that the host keeps counting towards this
-// node's quorum (rule Reach). Normally one node of the host is pinged twice a second, and all its nodes only
-// if the answer is late. rank is this node's position on its own host, which makes the nodes of one host
-// choose different targets.
+// node's quorum (rule Reach). Normally this node pings one node of the host twice a second, and pings all of
+// them only if the answer is late. rank is the result of members.rankOnHost; it makes this node and its
+// siblings ping different nodes.
 //
-// If no ping is answered, checks follow. Unlike a ping, a check can be relayed through a third node, and
-// nodes of release 0.5 or earlier answer it.
+// If the host does not answer the pings, this node also checks it. A check can succeed where a ping fails: a
+// third node can relay it, and nodes of release 0.5 or earlier answer only checks.
 func (d *detector) probe(host siblings, rank int, now time.Duration) (ping, check []*peer) {
 	i := rank % len(host)
 	one := host[i : i+1]
@@ -150,11 +152,13 @@ func (d *detector) probe(host siblings, rank int, now time.Duration) (ping, chec
 	return nil, nil
 }
 
-// answerTime returns the time from which an answer counts towards the quorum. Normally that is askedAt, when
-// the ping or check was sent, because the answer may have been delayed in the network.
+// answerTime returns the time at which a peer counts as reached for the quorum, given its answer to a ping or
+// check. Normally that is askedAt, when the ping or check was sent, because the answer may have been delayed
+// in the network.
 //
 // A starved node may read an answer seconds after sending the ping, and would lose its quorum although its
-// peers are healthy. It therefore counts from now, at the risk of stopping its children late by that delay.
+// peers are healthy. On a starved node, answerTime therefore returns now. The risk is that its leases lapse
+// late: the delay of the answer is added to their lifetime.
 func (d *detector) answerTime(askedAt, now time.Duration) time.Duration {
 	if d.isStarved(now) && now-askedAt < d.timeout {
 		return now
@@ -174,7 +178,8 @@ func (d *detector) updateSlow(p *peer, isChecked bool, now time.Duration) (repor
 	}
 
 	c.slowAt = now
-	if c.slowReported || d.isStarved(now) { // to a starved node, all other nodes look slow
+	// A starved node does not report slow peers, because all peers look slow to it.
+	if c.slowReported || d.isStarved(now) {
 		return false, false
 	}
 	c.slowReported = true
@@ -187,7 +192,7 @@ func (d *detector) isAccepting(p *peer, now time.Duration) bool {
 
 func (d *detector) patienceWith(q Peer) time.Duration { return cmp.Or(q.Patience, d.patience) }
 
-// wasSlow reports whether p is slow, or was slow no longer ago than its patience.
+// wasSlow reports whether p is slow or has been slow recently, that is, within the length of p's patience.
 func (d *detector) wasSlow(p *peer, now time.Duration) bool {
 	return now-p.contact.slowAt <= d.patienceWith(p.Peer)
 }
@@ -198,13 +203,15 @@ func (d *detector) hasTimedOut(p *peer, m *members, now time.Duration) bool {
 	if p.presence == listed {
 		answerTimeout = d.timeout
 	}
-	claimsTimeout := 5 * d.timeout // a peer may answer checks and still be unable to open a stream to this node
+	// The claims need their own time-out, because a peer may answer checks and still be unable to open a
+	// stream to this node.
+	claimsTimeout := 5 * d.timeout
 	patience := d.patienceWith(p.Peer)
 
 	isStarved := d.isStarved(now)
 	if isStarved {
-		// memberlist reports p alive, and no node has opened a stream to this node, so the fault probably
-		// lies with this node.
+		// If memberlist reports p alive and no node has a stream open to this node, the fault probably lies
+		// with this starved node. Do not time p out.
 		if p.presence == listed && !m.hasFollowers() {
 			return false
 		}
@@ -219,9 +226,9 @@ func (d *detector) hasTimedOut(p *peer, m *members, now time.Duration) bool {
 	return now-p.contact.answerDueSince > answerTimeout || now-p.contact.claimsDueSince > claimsTimeout
 }
 
-// earlierSilence estimates how long p had already been silent when its answer timer started. If the timer
-// started because memberlist reported p dead, that is the time that memberlist needs for a failed probe and
-// the suspicion that follows. Otherwise it is zero.
+// earlierSilence estimates how long p had already been silent when this node began to wait for its answer. If
+// the wait began because memberlist reported p dead, the result is the time that memberlist takes to declare
+// a silent node dead. Otherwise it is zero.
 func (d *detector) earlierSilence(p *peer) time.Duration {
 	if p.presence == failed && p.contact.answerDueSince == p.since {
 		return 3 * d.timeout / 10
@@ -259,8 +266,9 @@ const (
 func (d *detector) notePause(pause time.Duration, peers []*peer, now time.Duration) stall {
 	tolerated := d.timeout / 4
 	if pause <= tolerated {
-		// This is not a stall, but it can use up most of the shortest time-out while the peer's answer sits
-		// unread in the socket.
+		// This pause is too short to be a stall. But a peer that memberlist does not report alive has only
+		// one second to answer, and its answer may have sat unread during the pause. So after a pause of over
+		// half a second, extend each peer's time to answer by half of the pause.
 		if pause > tolerated/2 {
 			for _, p := range peers {
 				p.contact.answerDueSince = min(p.contact.answerDueSince+pause/2, now)

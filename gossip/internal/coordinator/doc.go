@@ -12,21 +12,34 @@
 //
 // # Terms
 //
+//	child      the work that only one node may run; an id names it
 //	claim      a node's statement that it waits for an id or holds it
 //	lease      a claim that has been granted, and so carries a fencing token
+//	standby    a node that waits for an id; the node with the lease is the holder
+//	move       a holder's release of its lease on request, so that a standby gets the id
+//	note       a short text that the coordinator forwards to a holder, such as "run the job now"
 //	list       the coordinator's copy of all claims; it is complete when no lease can be missing from it
 //	stream     the connection between a follower and its coordinator
 //	Hello      the first message on a stream, with all claims of the follower; repeated on request
 //	check      a separate connection on which a node greets a peer, to find out whether the peer is alive
-//	group      a coordinator and its followers; each side of a netsplit becomes a group
+//	group      a coordinator and its followers; each side of a netsplit is a group until the sides meet
 //	host       the nodes that share a range of ports on one machine, called siblings; or else a single node
-//	record     the replicated state of an id: its last lease, its history and its checkpoint
+//	record     the replicated state of an id: its last lease, its history, and the checkpoint that holders save
 //	folder     a node's optional state folder, which stores the records on disk
 //	round      the background work that a Node does about every 100 ms
+//	contact    any sign of life from a peer: a ping, an answer, a greeting or a message
+//	patience   how long the other nodes wait for a slow node before they time it out
+//
+// The nodes discover each other with the memberlist library, which also reports them alive or dead. If a quorum
+// is configured, a node keeps its leases only while that many hosts, counting its own, answer its pings or
+// checks. Each answer thus extends the leases, and the last contact with a node limits how long they can last.
+//
+// Local time is a time.Duration on a node's own monotonic clock. Cluster time is an int64 of nanoseconds since
+// 1970, which follows the clock that is furthest ahead in the cluster.
 //
 // What a node may conclude about a peer:
 //
-//	slow       its machine accepts connections, but its process does not answer; it is given its patience
+//	slow       its machine accepts connections, but its process does not answer
 //	ended      its process is known to have exited, so its ids are free at once
 //	left       it has ended after a clean shutdown
 //	missing    it has timed out, and may still run children on the other side of a netsplit
@@ -37,7 +50,7 @@
 //
 //	starved    it is short of CPU time or file descriptors, and cannot trust its time-outs
 //	stalled    it has not run for over a second, and may have been timed out meanwhile
-//	lapsed     said of its leases when it has lost its quorum: their children must stop
+//	lapsed     said of the leases of any node that has lost its quorum: their children must stop
 //	expired    said of a lapsed lease when its child's time to stop has passed
 //
 // "The time-out" without a qualifier is [PeerTimeout].

@@ -7,12 +7,12 @@ import (
 	"highlander"
 )
 
-// entry holds all claims for one id on the coordinator's list. At most one of them is a lease, except after
-// the two sides of a netsplit have met, until the coordinator has resolved the conflict.
+// entry stores all claims for one id on the coordinator's list. Normally at most one of them is a lease. When
+// the sides of a netsplit meet, there can be several leases until the coordinator resolves the conflict.
 type entry struct {
 	id      string
 	claims  []*claim
-	movesTo string // the target node of a planned move, which gets the id next even if others rank higher
+	movesTo string // the name of the node to which a move is planned; it gets the id next, whatever its rank
 
 	changed  bool // the entry is in list.changed
 	deferred bool // the entry is in list.deferred
@@ -28,10 +28,10 @@ type claim struct {
 	// the id with a higher token.
 	needsNewToken bool
 
-	// For placement. The times are cluster times.
-	inherited    int64 // until when the claim ranks last, because earlier processes of its host failed with the id
+	// These fields are inputs to placement. The times are cluster times.
+	inherited    int64 // the claim is last in line until this time, after failures or deaths with this id on its host
 	probationEnd int64 // when the lease's probation ends (see placement.Probation); zero if it is not on probation
-	pins         int   // how often the holder has pinned the lease
+	pins         int   // how often the holder has set Claim.Pinned; an increase cancels the rebalancer's pending move
 }
 
 // holder returns the claim that holds the id, or nil if the id is free. e may be nil.
@@ -46,14 +46,15 @@ func (e *entry) holder() *claim {
 }
 
 // awaitsHolderClaims reports whether the coordinator is still waiting for a holder of the id to resend its
-// claims. Such a holder is slow, and may have released the lease without the coordinator knowing.
+// claims. That holder is slow, and may have released the lease without the coordinator knowing. The
+// coordinator therefore postpones all decisions about the id.
 func (e *entry) awaitsHolderClaims() bool {
 	return slices.ContainsFunc(e.claims, func(c *claim) bool { return c.isLease() && !c.peer.follower.claimsKnown })
 }
 
 // rankHolders resolves a conflict between the holders of the id. It returns the holder that keeps the id, or
-// nil if the id is free, and the holders that lose it. The holder from the group with more hosts wins, and
-// then the holder with the older lease (rule Conflict).
+// nil if the id is free, and the holders that lose it. The holder from the group with more hosts wins. If the
+// groups are equally large, the older lease wins (rule Conflict).
 func (e *entry) rankHolders(groupSizes map[string]int) (winner *claim, losers []*claim) {
 	beats := func(a, b *claim) bool {
 		return cmp.Or(groupSizes[b.peer.group]-groupSizes[a.peer.group], cmp.Compare(a.Won, b.Won), compareAge(a, b)) < 0
@@ -72,7 +73,8 @@ func (e *entry) rankHolders(groupSizes map[string]int) (winner *claim, losers []
 	return winner, losers
 }
 
-// standbys returns the followers that wait for the id and can accept records now, except the holder's node.
+// standbys returns the followers that wait for the id and can accept records now. It leaves out the holder's
+// node.
 func (e *entry) standbys(holder *claim) (standbys []*peer) {
 	for _, c := range e.claims {
 		if c.peer != holder.peer && c.peer.isReplica() {
@@ -107,14 +109,15 @@ func (e *entry) cancelMove(to *peer) {
 
 func (c *claim) isLease() bool { return c.Token != 0 }
 
-// is reports whether c is the lease that the named node won at the cluster time won. c may be nil.
+// is reports whether c is the lease with the given node name and Claim.Won. c may be nil.
 func (c *claim) is(node string, won int64) bool {
 	return c != nil && c.peer.Name == node && c.Won == won
 }
 
 func (c *claim) isFinished() bool { return c.Condition.Reason == highlander.ReasonFinished }
 
-// update calls change, which modifies the claim, and adjusts peer.load for any effect on the claim's load.
+// update calls the function change, which modifies the claim. It keeps peer.load, the sum of the loads of the
+// peer's claims, up to date.
 func (c *claim) update(change func()) {
 	c.peer.load.Remove(c.load())
 	change()

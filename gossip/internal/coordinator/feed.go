@@ -3,8 +3,9 @@ package coordinator
 import "slices"
 
 const (
-	// sendBudget limits the total Record.weight that a node sends in one round of background work. The budget
-	// is divided among the streams of the cluster, but each stream gets at least minSendBudget.
+	// sendBudget limits the total Record.weight that the coordinator sends in one round, and also the total
+	// that its followers send to it. The budget is divided among the streams, but each stream gets at least
+	// minSendBudget.
 	sendBudget    = 2000
 	minSendBudget = 50
 
@@ -14,13 +15,14 @@ const (
 
 // feed tracks how much of this node's table has been sent on one stream.
 //
-// Both ends of a stream send their records in the background. Records that change after the feed has started
-// go first; the older records follow, newest first. In the end every node stores all records, so any node can
-// become the coordinator.
+// Both ends of a stream send their records in the background. They first send the records that have changed
+// since the feed started, and then the older records, newest first. In the end every node stores all records,
+// so any node can become the coordinator.
 type feed struct {
 	started bool
 
-	// The changes with backfill < seq <= sent have been sent. The range grows at both ends.
+	// The feed has sent the table's changes with backfill < seq <= sent, where seq is a change's sequence
+	// number. New changes raise the upper bound, and older changes lower the lower bound.
 	backfill, sent uint64
 }
 

@@ -13,25 +13,28 @@ const (
 	// counts as having stored the save, so that one hanging disk cannot stop the cluster (rule Bad disk).
 	SlowWrite = 2 * time.Second
 
-	// backgroundBatch limits how many records that no save is waiting for go into one Write. Only one Write
-	// runs at a time, so a large Write would delay the next save.
+	// backgroundBatch limits the number of records in one Write, not counting the records that saves are
+	// waiting for. Only one Write runs at a time, so a large Write would delay the next save.
 	backgroundBatch = 32
 
-	// backgroundDelay is the minimum delay before a change is written, unless a save is waiting for it. The
-	// change may be part of a hand-over, which the disk I/O would slow down.
+	// backgroundDelay is the minimum delay before a changed record is written, unless a save is waiting for
+	// the record. The change may be part of the hand-over of an id to another node, and disk I/O would slow
+	// that down.
 	backgroundDelay = 10 * time.Millisecond
 
-	// writeRetry is the delay before a failed Write is retried. A waiting save starts the next Write at once.
+	// writeRetry is the delay before a failed Write is retried. The delay does not apply while a save is
+	// waiting for the disk.
 	writeRetry = time.Second
 
-	// noteTimeEvery is how often an idle node writes the cluster time to its folder. After a crash, that time
-	// serves as the end of the leases recorded there. Each such write costs two disk syncs.
+	// noteTimeEvery is how often an idle node writes the cluster time to its folder. After a crash, the
+	// leases that the folder shows as running are assumed to have ended at that time. Each such write costs
+	// two disk syncs.
 	noteTimeEvery = 10 * time.Second
 )
 
 // NodeState is what a state folder stores besides the records.
 type NodeState struct {
-	Clock  int64       // the cluster time of the write; no token that the node knew is higher
+	Clock  int64       // the cluster time of the write; at least as high as every token that the node knew
 	Others []FolderRef // the folders of other nodes, which may contain newer checkpoints
 	Synced SyncMark    `json:",omitzero"`
 }
@@ -69,14 +72,14 @@ type folder struct {
 	table    *table
 	optional bool // a failed write does not fail a save
 
-	// Every record whose newest version may not be on disk is in unwritten or in writing.
+	// If the newest version of a record may not be on disk, its ID is in one of these two sets.
 	unwritten *idQueue        // the table adds the ID of each record that changes
 	writing   map[string]bool // the IDs in the Write in progress; nil if no Write is in progress
 
-	// The saves that wait for the disk, oldest first. All timedWaits use the same time limit, so they are
-	// also sorted by deadline.
+	// The saves that wait for the disk, oldest first. All timedWaits have the same time limit, so that order
+	// is also the order of their deadlines.
 	ownWaits   []folderWait // saves of this node's own leases, which wait without a limit
-	timedWaits []folderWait // copies kept as coordinator or follower, which wait for at most SlowWrite
+	timedWaits []folderWait // saves that this node stores as coordinator or follower; each waits at most SlowWrite
 
 	failing bool          // the last Write has failed
 	dueAt   time.Duration // when the next background Write is due; never if there is nothing to write
@@ -90,12 +93,12 @@ type folderWait struct {
 	id      string // the ID of the record
 	save    waitingSave
 	until   time.Duration // when the wait times out
-	covered bool          // the Write in progress contains that version
+	covered bool          // the Write in progress contains the version that the save waits for
 }
 
-// waitingSave says in which role this node writes a save to disk, and so what it does afterwards. It is a
-// holderCopy, a coordinatorCopy or a followerCopy. Only the holder waits for its disk without a limit, and
-// only a write error on the holder fails the save.
+// waitingSave is a save that this node is writing to disk. It is a holderCopy, a coordinatorCopy or a
+// followerCopy, according to this node's role in the save. The role determines the step after the write. Only
+// the holder waits for its disk without a limit, and only a write error on the holder fails the save.
 type waitingSave interface {
 	deadline(now time.Duration) time.Duration
 }
@@ -146,8 +149,8 @@ func (f *folder) await(id string, save waitingSave, now time.Duration) bool {
 	return true
 }
 
-// takeTimedOut removes and returns the waits that have timed out. Every Ready calls it, so it stops at the
-// first wait that has not timed out.
+// takeTimedOut removes and returns the waits that have timed out. Every Ready calls it, and timedWaits is
+// sorted by deadline, so it looks only at the front of that slice.
 func (f *folder) takeTimedOut(now time.Duration) (over []folderWait) {
 	for len(f.timedWaits) > 0 && now >= f.timedWaits[0].until {
 		over = append(over, f.timedWaits[0])
@@ -170,9 +173,10 @@ func (f *folder) takeCovered() (over []folderWait) {
 	return over
 }
 
-// replacedCheckpoints returns the previous checkpoint of each record whose new checkpoint the coordinator is
-// still writing, by record ID. Inspect shows the previous checkpoint until the write is done, because "cron
-// pause" treats whatever Inspect shows as saved. f may be nil.
+// replacedCheckpoints finds the records whose new checkpoint the coordinator is still writing to disk, and
+// returns their previous checkpoints by record ID. Inspect shows the previous checkpoint until the write is
+// done, because `highlander cron pause` assumes that a checkpoint is saved once Inspect shows it. f may be
+// nil.
 func (f *folder) replacedCheckpoints() map[string]Checkpoint {
 	if f == nil {
 		return nil
@@ -195,16 +199,16 @@ func (f *folder) checkClock(wasGranted bool, topToken uint64, clk clock) {
 	}
 }
 
-// checkMark schedules a write of NodeState.Synced if the mark on disk is out of date, and the next Write can
-// take all unwritten records.
+// checkMark schedules a write of NodeState.Synced if the SyncMark on disk is out of date. A new mark states
+// that all records are on disk, so checkMark waits until the unwritten records fit into one Write.
 func (f *folder) checkMark(mark SyncMark) {
 	if f.unwritten.len() <= backgroundBatch && mark.supersedes(f.state.Synced) {
 		f.stateStale = true
 	}
 }
 
-// shouldWrite reports whether the next Write is due. others computes NodeState.Others. Every Ready calls
-// shouldWrite, so to save work it calls others only if nothing else needs writing.
+// shouldWrite reports whether the next Write is due. The function others computes NodeState.Others. That is
+// too expensive for every Ready, so shouldWrite calls the function only if nothing else needs writing.
 func (f *folder) shouldWrite(others func() []FolderRef, now time.Duration) bool {
 	if f.writing != nil {
 		return false
@@ -218,8 +222,8 @@ func (f *folder) shouldWrite(others func() []FolderRef, now time.Duration) bool 
 	return now >= f.dueAt || len(f.ownWaits)+len(f.timedWaits) > 0
 }
 
-// beginWrite returns the next Write. It contains the records that saves are waiting for, up to limit other
-// changed records, and state if the NodeState on disk is out of date.
+// beginWrite returns the next Write. The Write contains the records that saves are waiting for, and up to
+// limit other changed records. It also contains the given state if the NodeState on disk is out of date.
 func (f *folder) beginWrite(state NodeState, limit int) *Write {
 	f.writing = map[string]bool{}
 	for _, waits := range [][]folderWait{f.ownWaits, f.timedWaits} {
@@ -240,16 +244,18 @@ func (f *folder) beginWrite(state NodeState, limit int) *Write {
 		}
 	}
 
-	// While any records remain unwritten, do not drop a folder from Others. Those records may be the last
-	// that a departed node sent, and would then be on disk only in that node's folder.
+	// While any records remain unwritten, keep every folder that Others already lists. The unwritten records
+	// may have come from a node that has since shut down or died. That node's folder would then be their only
+	// copy on disk.
 	if f.unwritten.len() > 0 {
 		state.Others = sortedFolders(append(state.Others, f.state.Others...))
 	}
 	if f.unwritten.len() > 0 || state.Synced.At == 0 {
 		state.Synced = f.state.Synced
 	}
-	// A record's first checkpoint changes the number of checkpoints, which invalidates the mark on disk. So
-	// write the new mark in the same Write.
+	// Include the NodeState if it has changed. In particular, SyncMark counts the checkpoints in the folder,
+	// so the first checkpoint of an id invalidates the mark on disk. The new mark must go into the same
+	// Write.
 	if f.stateStale || state.Synced.supersedes(f.state.Synced) || !slices.Equal(state.Others, f.state.Others) {
 		f.state, f.stateStale = state, false
 		w.Node = new(state)
@@ -266,13 +272,14 @@ func (f *folder) endWrite(result WriteResult, now time.Duration) []folderWait {
 	f.failing = len(result.Records) > 0 || result.Node != nil
 	if f.failing {
 		f.stateStale, f.dueAt = true, now+writeRetry
-		f.state.Synced = SyncMark{} // the mark may claim that records are on disk whose write has failed
+		// Discard the mark. It states that all records are on disk, which may be false after a failed Write.
+		f.state.Synced = SyncMark{}
 	}
 	return f.takeCovered()
 }
 
-// saveError returns the error with which a save fails if the write of its record returned err. It returns nil
-// if the folder is optional.
+// saveError converts err, the result of writing a record, to the result of the save that waited for the
+// record. If the folder is optional, the save succeeds despite an error.
 func (f *folder) saveError(err error) error {
 	if err == nil || f.optional {
 		return nil

@@ -7,9 +7,9 @@ import (
 )
 
 // FolderIDs identifies a state folder by its most recent IDs, newest first and separated by spaces. A folder
-// gets a new ID at each start of its node, so that a copy of the folder differs from the original from then
-// on. Other nodes remember the ID that they saw last, and recognize the folder as long as that ID is among
-// its FolderIDs (rule Folder id).
+// gets a new ID at each start of its node, so that a copied folder can be told apart from its original. Other
+// nodes remember the ID that they saw last, and recognize the folder as long as that ID is among its
+// FolderIDs (rule Folder id).
 type FolderIDs string
 
 // maxFolderIDs is how many IDs a folder remembers. If a node restarts that often while another node is down,
@@ -30,7 +30,8 @@ func (f FolderIDs) Current() string {
 
 // Has reports whether id is the folder's current ID or one of its earlier IDs.
 func (f FolderIDs) Has(id string) bool {
-	// Every Ready compares all pairs of folders, so rule out most IDs with a test that does not allocate.
+	// Every Ready compares all pairs of folders, so rule out most IDs first with strings.Contains, which does
+	// not allocate.
 	return strings.Contains(string(f), id) && slices.Contains(strings.Fields(string(f)), id)
 }
 
@@ -38,7 +39,7 @@ func (f FolderIDs) Has(id string) bool {
 type FolderRef struct {
 	ID string // one of the folder's FolderIDs
 
-	// Only for display in status and logs.
+	// These fields are only for display, in logs and in `highlander status`.
 	Host string
 	Path string `json:",omitempty"`
 
@@ -47,8 +48,8 @@ type FolderRef struct {
 	Addr   string `json:",omitempty"`
 	HostID string `json:",omitempty"`
 
-	// ListedAt is set only for a folder that the cluster is waiting for. Among the folders that name it in
-	// NodeState.Others, this is when the newest was last written, in cluster time.
+	// ListedAt is set only while a restarted cluster waits for this folder. It is the cluster time of the
+	// latest write to any folder that lists this folder in NodeState.Others.
 	ListedAt int64 `json:"-"`
 }
 

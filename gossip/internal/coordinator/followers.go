@@ -8,8 +8,8 @@ import (
 // followers tracks the streams that other nodes have opened to this node because they consider it their
 // coordinator. This node may not consider itself the coordinator yet.
 type followers struct {
-	// byStream maps each accepted stream to the peer that opened it, whose follower.stream is that stream.
-	// The value is nil until the peer's Hello arrives.
+	// byStream maps each accepted stream to the peer that opened it, or to nil until that peer's Hello
+	// arrives. The peer's follower.stream is the reverse mapping.
 	byStream map[Stream]*peer
 }
 
@@ -18,19 +18,19 @@ type followers struct {
 type follower struct {
 	stream      Stream // the peer's stream to this node; zero if there is none
 	claimsKnown bool   // the list contains the peer's current claims
-	hellosDue   int    // how many requests to resend its claims the peer has not answered yet
+	hellosDue   int    // the number of Hellos that this node has requested from the peer and not yet received
 	hint        string // highlander.Member.Hint; valid while claimsKnown
 
 	// These describe the peer's newest stream, even if that stream has ended.
 	generation generation
 	feed       feed
 	uploaded   bool          // the peer has sent all its checkpoints
-	named      []Peer        // Message.Peers of the peer's last Hello
+	named      []Peer        // the nodes that the peer named in its last Hello, in Message.Peers
 	helloAt    time.Duration // when the peer sent that Hello
 
-	// stoppedLastAt is nonzero if the peer's state folder listed no other folder when the peer started, which
-	// means that the folder's node was the last of its cluster to stop. It is then the folder's
-	// NodeState.Clock (rule Last to stop).
+	// stoppedLastAt is the NodeState.Clock that the peer found in its state folder when it started. It is set
+	// only if that folder listed no other folders, which means that the folder's previous node was the last
+	// of the cluster to stop (rule Last to stop).
 	stoppedLastAt int64
 
 	synced SyncMark // the mark that the peer's state folder contained when the peer started
@@ -49,8 +49,8 @@ func (fs *followers) attach(p *peer, s Stream, g generation) {
 	fs.byStream[s] = p
 	p.contact.resetCheckTimer()
 
-	// If more Hellos are outstanding, this Hello answers an earlier request, and its claims may be out of
-	// date.
+	// If more Hellos are due, this Hello answers an earlier request and may be out of date. The peer's claims
+	// count as known only when the last requested Hello has arrived.
 	f.hellosDue = max(f.hellosDue-1, 0)
 	f.claimsKnown = f.hellosDue == 0
 }

@@ -6,11 +6,11 @@ import "slices"
 // lease when the sides meet (rule Conflict).
 //
 // A group is a coordinator with its followers, and is named after the coordinator. A follower joins the group
-// when the coordinator has processed its claims. The coordinator joins at that time too, or when it grants a
-// lease. A node that is new or has stalled is in no group, and its peer.group is empty.
+// when the coordinator has processed its claims. The coordinator joins its own group when a follower joins,
+// or when it grants a lease. A node that is new or has stalled is in no group, and its peer.group is empty.
 type groups struct {
 	self      *peer
-	newcomers []Peer // the nodes that have sent a full set of claims since the last call of merge
+	newcomers []Peer // the nodes that have submitted all their claims, as in a Hello, since groups.merge last ran
 }
 
 // own returns the name of this node's group, or "" if it is in no group.
@@ -29,23 +29,24 @@ func (g *groups) remove(p *peer) { p.group = "" }
 // isForeign reports whether the sender of a Hello is in a group other than this node's. h may be nil.
 func (g *groups) isForeign(h *Hello) bool { return h != nil && h.Group != "" && h.Group != g.own() }
 
-// admit sets p's group from the group that p has stated in a Hello on stream s. Call it before
-// followers.attach, because it looks at p's previous stream.
+// admit sets p's group after a Hello from p on stream s. The argument stated is Hello.Group. Call admit
+// before followers.attach, because admit needs p's previous stream.
 func (g *groups) admit(p *peer, s Stream, stated string) {
 	followsSelf := stated == g.self.Name
 	switch {
 	case stated == "" && p.follower.isConnected():
-		// p has stalled, but so briefly that its previous stream is still open. Keep p in its group.
+		// p states no group because it has stalled. Its previous stream is still open, so this node has not
+		// timed it out. Keep p in its group.
 	case followsSelf && !g.leads(p):
 		// p still counts itself in this node's group, but this node has timed it out. Put p into a separate
-		// group, whose name cannot collide because node names contain no spaces.
+		// group. Its name contains a space, and so cannot equal a node's name.
 		p.group = "before " + stated
 	default:
 		p.group = stated
 	}
 
-	// This node left its own group if it stalled. A Hello on a follower's existing stream shows that the
-	// follower has not timed this node out, so this node can rejoin the group.
+	// After a stall, this node is in no group. A Hello on a follower's existing stream shows that the
+	// follower has not timed this node out, so this node rejoins its own group.
 	if followsSelf && p.follower.stream == s && g.own() == "" {
 		g.lead()
 	}
@@ -78,21 +79,22 @@ func (g *groups) sizes(m *members) (sizes map[string]int, complete bool) {
 	}
 	delete(sizes, "")
 
-	// The coordinator may skip a slow node only if there is a single group. When groups meet, the slow node
-	// may have been in either group, and its leases need new tokens.
+	// If the claims of a slow node are unknown, the list is complete only if there is a single group. When
+	// groups meet, the slow node may have been in either group, and its leases need new tokens, so grants
+	// must wait for it.
 	return sizes, allKnown || len(sizes) == 1
 }
 
-// canDecideWithout reports whether the coordinator may grant ids before p has resent its claims. It may if p
-// is slow and both are in the coordinator's group, because all of p's leases were then granted by this
-// coordinator and are already on its list (rule Skip slow).
+// canDecideWithout reports whether the coordinator may grant ids before p has resent its claims. That is
+// allowed if p is slow, and both p and the coordinator are in the coordinator's group. This coordinator has
+// then granted all of p's leases, so they are already on its list (rule Skip slow).
 func (g *groups) canDecideWithout(p *peer) bool {
 	return p.contact.slow && g.leads(p) && g.leads(g.self)
 }
 
 // merge puts all connected followers into this node's group, and returns the message that announces this to
-// them. The message also names the newcomers, so that whichever follower becomes the next coordinator waits
-// for their claims too (rule Announce).
+// them. The message also names the nodes in g.newcomers. If a follower becomes the next coordinator, it then
+// knows those nodes and waits for their claims (rule Announce).
 func (g *groups) merge(peers []*peer) Message {
 	for _, p := range peers {
 		if p.follower.isConnected() {

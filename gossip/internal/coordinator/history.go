@@ -14,8 +14,9 @@ type history struct {
 
 	reconciledUpTo uint64 // reconcilePage has handled the table's changes up to this sequence number
 
-	// restoredUpTo is the cluster time at which the previous process that used this node's state folder
-	// stopped. Without a folder it is math.MinInt64.
+	// restoredUpTo is the cluster time of the last write to the state folder before this node started.
+	// guessEnd uses it as the end of the leases that were loaded from the folder. Without a folder it is
+	// math.MinInt64.
 	restoredUpTo int64
 }
 
@@ -64,8 +65,8 @@ func (h *history) noteConflict(loser, winner *claim, clk clock) {
 }
 
 // reconcile updates the record of an id to match its current holder, which is nil if the id is free. If the
-// record shows a different lease as still running, reconcile records an end for that lease. The caller must
-// know the claims of all nodes.
+// record shows a different lease as still running, reconcile records an end for that lease. Call it only when
+// the coordinator knows the claims of all nodes.
 func (h *history) reconcile(id string, holder *claim, m *members, clk clock) {
 	if r := h.table.get(id); r.isOpen() && !holder.is(r.Last.Node, r.Last.Won) {
 		h.table.merge(Record{ID: id, Ends: []End{h.guessEnd(r.Last, m.find(r.Last.Node), clk)}}, 0)
@@ -75,8 +76,9 @@ func (h *history) reconcile(id string, holder *claim, m *members, clk clock) {
 	}
 }
 
-// reconcilePage reconciles the next page of records that this coordinator has not checked yet. This scan is
-// what ends the recorded leases of ids that no node claims any more, since such ids are not on the list.
+// reconcilePage calls reconcile for the next page of records that this coordinator has not checked yet. An id
+// that no node claims any more is not on the list, so this scan is needed to record the end of its last
+// lease.
 func (h *history) reconcilePage(l *list, m *members, clk clock) {
 	changes, _ := h.table.page(h.reconciledUpTo)
 	for _, c := range changes {
@@ -90,8 +92,8 @@ func (h *history) reconcilePage(l *list, m *members, clk clock) {
 // rewind makes reconcilePage start again with the first record.
 func (h *history) rewind() { h.reconciledUpTo = 0 }
 
-// guessEnd infers when and why a lease ended that has disappeared from the list without a release. p is the
-// node that held the lease, or nil if that node is unknown.
+// guessEnd infers when and why a lease ended. It is used for a lease that has disappeared from the list
+// although its holder did not release it. p is the node that held the lease, or nil if that node is unknown.
 func (h *history) guessEnd(last LastLease, p *peer, clk clock) End {
 	at := clk.cluster()
 	switch {
@@ -124,7 +126,8 @@ func (h *history) forget(id string, clk clock) error {
 // ends returns how the last leases of an id ended, newest first. holder is the id's current holder, or nil.
 func (h *history) ends(id string, holder *claim) (ends []highlander.LeaseEnd) {
 	for _, end := range h.table.get(id).Ends {
-		// Skip the current lease, which the other side of a netsplit may have recorded as dead.
+		// The other side of a netsplit may have timed the holder out, and recorded an end for a lease that is
+		// still running. Skip that end.
 		if !holder.is(end.Node, end.Won) {
 			ends = append(ends, end.public())
 		}
@@ -132,12 +135,12 @@ func (h *history) ends(id string, holder *claim) (ends []highlander.LeaseEnd) {
 	return ends
 }
 
-// vacancyFor returns what is known about the previous lease of the free id that the claim next waits for. The
-// caller must reconcile the id's record first.
+// vacancyFor returns what is known about the previous lease of a free id. next is the claim that is first in
+// line for the id. The caller must reconcile the id's record first.
 func (h *history) vacancyFor(next *claim, m *members, clk clock) vacancy {
 	r := h.table.get(next.ID)
-	// The previous lease may be missing from the record. Assume that its child takes at least as long to stop
-	// as the child of next.
+	// The record may not show the previous lease. So assume that the previous child needs at least as long to
+	// stop as the new claim states for its own child.
 	v := vacancy{record: r, since: longAgo, stopWithin: max(r.Last.StopWithin, next.StopWithin)}
 	if len(r.Ends) == 0 {
 		return v

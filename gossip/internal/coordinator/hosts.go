@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// SameHost reports whether two nodes count as one host. Two nodes that are configured without a range of
-// ports have no HostID, and count as separate hosts even on one machine.
+// SameHost reports whether two nodes count as one host. A node has a HostID only if it is configured with a
+// range of ports. If neither node has a HostID, they count as separate hosts even on one machine.
 //
-// Otherwise either the HostID or the IP address must match, because each comparison alone misses a case. The
-// nodes of a host with IPv4 and IPv6 may advertise different addresses, and during the deploy that introduces
-// the range of ports, the old nodes have no HostID yet.
+// Otherwise it is enough that either the HostID or the IP address matches. Comparing only addresses would
+// fail on a host with IPv4 and IPv6, whose nodes may advertise different addresses. Comparing only HostIDs
+// would fail during the deploy that first configures a range of ports, because the old nodes have no HostID.
 func (p Peer) SameHost(q Peer) bool {
 	if p.HostID == "" && q.HostID == "" {
 		return p.Name == q.Name
@@ -36,8 +36,9 @@ func CountHosts(nodes []Peer) int {
 // numberHosts assigns a host number to each node, counting from zero in order of first appearance. SameHost
 // is not transitive, so two nodes get the same number if any chain of SameHost pairs connects them.
 //
-// Two nodes with the same address and port also get the same number. They are a process and its restarted
-// successor, which would otherwise count twice towards a quorum until the old process is known to have ended.
+// Two nodes with the same address and port also get the same number. They are the processes before and after
+// a restart. Until the old process is known to have ended, their host would otherwise count twice towards a
+// quorum.
 func numberHosts(nodes []Peer) (hostOf []int, count int) {
 	sets := newDisjointSets(len(nodes))
 	byName, byID, byIP, byAddr := map[string]int{}, map[string]int{}, map[string]int{}, map[string]int{}
@@ -116,9 +117,9 @@ func groupByHost(peers []*peer) []siblings {
 	return hosts
 }
 
-// reachedAt returns when this node sent the newest ping or check that any node of the host has answered. A
-// connection that was merely accepted does not count, because a proxy accepts connections during a netsplit
-// too (rule Reach).
+// reachedAt returns when this node last reached the host: the latest time at which it sent a ping or check
+// that some node of the host has answered. An accepted connection does not count as an answer, because a
+// proxy accepts connections even during a netsplit (rule Reach).
 func (s siblings) reachedAt() time.Duration {
 	at := longAgo
 	for _, p := range s {

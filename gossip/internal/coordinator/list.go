@@ -11,12 +11,12 @@ import (
 // id, and in peer.claims. Adding or removing a claim only marks the entry as changed. Node.decide chooses the
 // holder later, because it must wait until all nodes have sent their claims.
 type list struct {
-	entries  map[string]*entry // by id; an entry with no claims left is in changed until it is dropped
+	entries  map[string]*entry // by id; an entry that has lost its last claim stays until dropIfUnclaimed
 	changed  []*entry          // the entries whose holder must be chosen again
 	topToken uint64            // the highest token that this list has granted or seen in a claim
 
 	deferred  []*entry      // free ids whose grant was postponed because of a possible netsplit
-	retriedAt time.Duration // when retryDeferred last scanned deferred
+	retriedAt time.Duration // when retryDeferred last scanned the deferred ids
 }
 
 func newList() list { return list{entries: map[string]*entry{}} }
@@ -78,7 +78,7 @@ func (l *list) dropIfUnclaimed(e *entry) {
 	}
 }
 
-// setCondition copies the Condition and Pinned fields of update, an element of Message.Conditions, to p's
+// setCondition applies an element of Message.Conditions. It copies the Condition and Pinned fields to p's
 // claim with the same number.
 func (l *list) setCondition(p *peer, update Claim) {
 	c := p.claims[update.Number]
@@ -94,13 +94,13 @@ func (l *list) setCondition(p *peer, update Claim) {
 }
 
 // setFinalCondition stores the condition that a holder has reported with its release, just before the claim
-// is removed. It need not adjust peer.load: only a finished child changes the load, and a holder reports that
-// before it releases.
+// is removed. It need not adjust peer.load. A condition changes the load only when the child finishes, and
+// the holder reports that in a separate message before the release.
 func (l *list) setFinalCondition(c *claim, condition highlander.Condition) { c.Condition = condition }
 
 // grant gives a claim a new token, which turns a waiting claim into a lease. The token is higher than every
-// earlier token on the list and than recordedToken, the highest token in the id's records. It is also at
-// least the cluster time (rule Token).
+// earlier token on the list. It is also higher than recordedToken, the highest token in the id's records, and
+// is not lower than the cluster time (rule Token).
 func (l *list) grant(c *claim, recordedToken uint64, clk clock) {
 	if !c.isLease() {
 		c.Won = clk.cluster()
@@ -111,8 +111,8 @@ func (l *list) grant(c *claim, recordedToken uint64, clk clock) {
 }
 
 // markForNewToken marks the leases that need a higher token because another coordinator may have granted the
-// same id meanwhile. When groups meet, that applies to all leases. Otherwise it applies to the leases of
-// nodes that are in no group because they have stalled.
+// same id meanwhile. When groups meet after a netsplit, it marks all leases. Otherwise it marks only the
+// leases of nodes that have stalled, and so are in no group.
 func (l *list) markForNewToken(peers []*peer, groupsMeet bool) {
 	for _, p := range peers {
 		if !groupsMeet && p.group != "" {
@@ -127,16 +127,17 @@ func (l *list) markForNewToken(peers []*peer, groupsMeet bool) {
 	}
 }
 
-// noteRecordedToken is called when a record of an id has arrived from another node, with the highest token
-// now recorded for the id. If the holder's token is lower, it marks the entry as changed, so that the holder
-// gets a new token. Otherwise the holder's saves and fenced writes would lose against the recorded token.
+// noteRecordedToken is called when a record of an id has arrived from another node. token is the highest
+// token now recorded for the id. If the holder's token is lower, the holder's saves and fenced writes could
+// be rejected as outdated. So the entry is marked as changed, and Node.decide then gives the holder a new
+// token.
 func (l *list) noteRecordedToken(id string, token uint64) {
 	if holder := l.holderOf(id); holder != nil && holder.Token < token {
 		l.markChanged(l.entries[id])
 	}
 }
 
-// reconsider marks the entries of all ids that p claims as changed.
+// reconsider marks the entry of each of p's claims as changed, so that Node.decide examines it again.
 func (l *list) reconsider(p *peer) {
 	for _, c := range p.sortedClaims() {
 		l.markChanged(l.entries[c.ID])
@@ -172,8 +173,9 @@ func (l *list) deferGrant(e *entry) {
 	}
 }
 
-// retryDeferred marks as changed each deferred id whose next claim mayGrant now accepts. There may be many
-// deferred ids, so it scans them at most twice per TickEvery.
+// retryDeferred calls mayGrant with the first claim in line for each deferred id. If the grant is now
+// allowed, it marks the id as changed, so that Node.decide grants it. There may be many deferred ids, so
+// retryDeferred scans them at most twice per TickEvery.
 func (l *list) retryDeferred(clk clock, mayGrant func(next *claim) bool) {
 	if len(l.deferred) == 0 || clk.now-l.retriedAt < TickEvery/2 {
 		return

@@ -21,13 +21,14 @@ type members struct {
 	coordinator *peer      // the oldest peer that was not gone at the last call of elect
 	byHost      []siblings // caches the result of hosts; nil if it must be recomputed
 
-	// unreadable holds the nodes whose memberlist metadata this node cannot parse, by name, with the time
-	// until which to wait for each. Such a node may hold any id, so it blocks all grants (rule Bad metadata).
+	// unreadable contains the names of the nodes whose memberlist metadata this node cannot parse. Such a
+	// node may hold any id, so it blocks all grants until the time stored here (rule Bad metadata).
 	unreadable map[string]time.Duration
 
-	// These are for placement, which does not move ids while nodes come and go.
+	// These fields are inputs to placement, which postpones the spreading of ids after nodes have arrived,
+	// departed or died.
 	changedAt time.Duration // when a node last arrived or departed
-	deaths    []death       // the deaths within the last placement.FlapMemory
+	deaths    []death       // the recent deaths; they are kept for placement.FlapMemory
 }
 
 // presence says what evidence this node has that a peer is alive.
@@ -62,8 +63,9 @@ func (m *members) find(name string) *peer {
 	return nil
 }
 
-// learn returns the peer for q, adding it as rumored if it is unknown. For a known peer it fills in the
-// fields that were empty. A peer that is gone stays gone, because the message that names it may be old.
+// learn returns the peer for q, a node that a message or memberlist has named. An unknown node is added as
+// rumored. For a known peer, learn fills in the fields that were empty. A peer that is gone stays gone,
+// because the message may be old.
 func (m *members) learn(q Peer, now time.Duration) *peer {
 	if p := m.find(q.Name); p != nil {
 		p.Release, p.Patience = cmp.Or(p.Release, q.Release), cmp.Or(p.Patience, q.Patience)
@@ -101,7 +103,7 @@ func (m *members) setPresence(p *peer, to presence, now time.Duration) {
 }
 
 // noteArrival records that a peer is new or has returned after being gone, and counts the recent deaths on
-// its host for placement.
+// its host. Placement waits longer before it moves ids to a host that keeps dying.
 func (m *members) noteArrival(p *peer, now time.Duration) {
 	p.arrivedAt = now
 	m.changedAt, m.byHost = now, nil
@@ -128,7 +130,7 @@ func (m *members) markUnreadable(name string) { m.unreadable[name] = never }
 // markFailed records that memberlist reports a node dead.
 func (m *members) markFailed(name string, now time.Duration) {
 	// This node cannot check a node whose metadata it cannot parse. Assume that the node is only slow, and
-	// wait for a full patience.
+	// keep blocking grants for as long as the locally configured patience.
 	if m.isUnreadable(name) {
 		m.unreadable[name] = now + m.self.Patience
 	}
@@ -160,7 +162,9 @@ func (m *members) markEnded(name string, now time.Duration) *peer {
 // markGone records that a peer has ended or timed out.
 func (m *members) markGone(p *peer, now time.Duration) {
 	m.setPresence(p, gone, now)
-	for _, q := range m.peers { // p may be the only node of its host that this node has pinged
+	// p may be the only node of its host that this node has pinged. Credit p's last answer to its siblings, so
+	// that the host keeps counting towards the quorum.
+	for _, q := range m.peers {
 		if q.SameHost(p.Peer) {
 			q.contact.inheritAnswer(&p.contact)
 		}
@@ -172,8 +176,8 @@ func (m *members) markGone(p *peer, now time.Duration) {
 	}
 }
 
-// expire removes the peers that have been gone for forgetAfter, and the unreadable nodes whose wait has
-// ended.
+// expire removes the peers that have been gone for forgetAfter. It also removes the nodes in m.unreadable
+// whose time to block grants has passed.
 func (m *members) expire(now time.Duration) {
 	m.peers = slices.DeleteFunc(m.peers, func(p *peer) bool { return p.presence == gone && now-p.since > forgetAfter })
 	maps.DeleteFunc(m.unreadable, func(_ string, until time.Duration) bool { return until < now })
@@ -214,8 +218,8 @@ func (m *members) ended() (names []string) {
 	return names
 }
 
-// present returns the nodes that are not gone, including this node. It leaves out a node that is only
-// rumored, unless a check has found that node to be slow.
+// present returns the nodes that are not gone, including this node. A node that is known only from the
+// messages of other nodes is included only if a check has found it to be slow.
 func (m *members) present() (all []Peer) {
 	for _, p := range m.peers {
 		if p.presence != gone && (p.presence != rumored || p.contact.slow) {
@@ -246,9 +250,9 @@ func (m *members) accountsFor(name, addr string) bool {
 
 // lastContact returns the latest time at which p may have been in contact with this node's host.
 //
-// This node exchanges pings with only a few nodes of p's host, so a contact with any node of that host counts
-// for p, up to the time when this node began to wait for p's answer. The result is never before p.arrivedAt,
-// because this node cannot know what happened before it learnt of p.
+// This node exchanges pings with only a few nodes of p's host. A contact with any sibling of p therefore
+// counts as a contact with p, but only up to the time when this node began to wait for p's answer. The result
+// is never before p.arrivedAt, because this node cannot know about contacts from before it learnt of p.
 func (m *members) lastContact(p *peer) time.Duration {
 	at := max(p.contact.contactAt, p.arrivedAt)
 	for _, q := range m.peers {
@@ -259,12 +263,13 @@ func (m *members) lastContact(p *peer) time.Duration {
 	return at
 }
 
-// mayHaveLivedUntil is called when this node learns that a peer has ended. It returns the time until which
-// the peer must be assumed to have answered the pings of other nodes, which is normally now.
+// mayHaveLivedUntil is called when this node learns that a peer has ended. It returns the latest time at
+// which the peer may have answered a ping, and so extended another node's leases. Normally that is now.
 //
-// For a rumored peer, a follower uses the time at which it first heard of the peer. The follower checks such
-// a peer only after a time-out, and so learns of its end late. The coordinator waits for that peer's claims,
-// and accounts for any later time.
+// The exception is a follower that knows the peer only from the messages of other nodes. The follower waits a
+// time-out before it checks such a peer, and so learns of the end late. The result is then the time at which
+// the follower first heard of the peer. That is safe because the coordinator waits for the peer's claims, and
+// records the later time itself.
 func (m *members) mayHaveLivedUntil(name string, now time.Duration) time.Duration {
 	if p := m.find(name); p != nil && p.presence == rumored && !m.isCoordinator() {
 		return p.arrivedAt

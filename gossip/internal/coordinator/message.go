@@ -13,11 +13,11 @@ import (
 // Peer describes a node to the other nodes.
 type Peer struct {
 	Name string // unique for each start of a process
-	Born int64  // its start in nanoseconds since 1970, by its own clock; the oldest node is the coordinator
+	Born int64  // when the node started, in nanoseconds since 1970 on its own wall clock; see members.elect
 	Addr string // host:port
 
-	// The remaining fields were added in later releases. A field is zero if the node's release predates it, or
-	// if the Peer was relayed by such a node.
+	// The remaining fields were added in later releases. A field is zero if the described node, or a node
+	// that has relayed this Peer, runs a release without the field.
 	Release  string
 	Patience time.Duration // how long other nodes wait for the node when it is slow
 	Quorum   int           // how many hosts the node must reach to keep its leases
@@ -53,17 +53,17 @@ type Claim struct {
 
 	// Added in release 0.3.
 	Pinned bool // placement must not move the lease now
-	Placed bool // with Move: the request comes from placement, not from an operator
+	Placed bool // set only with Move: the rebalancer has requested the move, not an operator
 
 	// Added in release 0.4.
 	StopWithin time.Duration // how long the child may take to stop; see highlander.AcquireOptions
 
 	// Added in release 0.5.
-	WasForgotten bool // from the coordinator: this is the first lease since the id was forgotten
+	WasForgotten bool // from the coordinator: this is the id's first lease since Node.Forget
 
-	// These are not sent, and are used only by the node that made the claim.
+	// These fields are not sent. Only the node that made the claim uses them.
 	askedToMove bool // the node has accepted a request to release the lease
-	withheld    bool // not sent to the coordinator yet, because the node is below its quorum
+	withheld    bool // the claim is not sent to the coordinator until its node reaches the quorum
 }
 
 // Message is sent on a stream between a node and its coordinator.
@@ -71,56 +71,57 @@ type Message struct {
 	Clock int64  // the cluster time on the sender's clock
 	Hello *Hello // to the coordinator: in the first message of a stream, and in the answer to Again
 
-	// Claims carries all of a follower's claims in a Hello, and afterwards each new or released claim. From
-	// the coordinator, it carries decisions: new tokens, requests to move, and lost leases.
+	// From a follower, Claims carries all its claims if Hello is set, and otherwise only new or released
+	// claims. From the coordinator, it carries decisions: new tokens, requests to move, and lost leases.
 	Claims []Claim
 
 	Peers []Peer // other nodes that the sender knows of
 	Again bool   // from the coordinator: send a new Hello with all claims
-	Group string // from the coordinator, once it knows all claims: its name, as the group to join
+	Group string // from the coordinator, once it knows all claims: the receiver joins the group with this name
 
 	// Added in release 0.2. A node of release 0.1 ignores these fields. It also treats every element of
 	// Claims from the coordinator as a decision, so Claims must not be used for anything else.
-	Extended   bool      // the sender's release is 0.2 or later; not set in a heartbeat
+	Extended   bool      // the sender's release is 0.2 or later; the driver's heartbeat messages omit it
 	Records    []Record  // in both directions
 	Conditions []Claim   // to the coordinator: updates of claims; only Number, Condition and Pinned are set
 	Uploaded   bool      // the sender has sent all checkpoints that the receiver needs
 	Requests   []Request // to the coordinator
-	Confirm    []uint64  // numbers of saves: sent by the coordinator with Records, and echoed once they are stored
+	Confirm    []uint64  // the numbers of the saves in Records; a follower echoes them once it has stored the saves
 	Replies    []Reply   // from the coordinator
 	Notes      []Note    // from the coordinator
 
-	// Added in release 0.3. A coordinator of release 0.2 would apply every element of Requests to the id's
-	// main checkpoint, so requests for a job's checkpoint travel in a separate field (rule Job record).
+	// Added in release 0.3. A scheduled job has a second checkpoint besides the id's main checkpoint. Its
+	// requests need a separate field, because a coordinator of release 0.2 would apply every element of
+	// Requests to the main checkpoint (rule Job record).
 	ServesJobs  bool      // from the coordinator, in its answer to a Hello: it understands JobRequests
 	JobRequests []Request // to the coordinator
 
 	// Added in release 0.4.
-	Awaited       []FolderRef // with Uploaded: the state folders that the sender is waiting for
-	StoppedLastAt int64       // with Uploaded: the sender's follower.stoppedLastAt
+	Awaited       []FolderRef // sent with Uploaded: the state folders that the sender is waiting for
+	StoppedLastAt int64       // sent with Uploaded: see follower.stoppedLastAt
 	Resumed       bool        // the sender's cluster already serves loads and saves, and waits for no state folder
 	Hint          *Hint       // to the coordinator: with a Hello, and whenever the hint changes
 
 	// Added in release 0.5.
-	Synced *SyncMark // with Uploaded: the mark that the sender's state folder contained at its start
+	Synced *SyncMark // sent with Uploaded: the mark that the sender found in its state folder when it started
 
 	// Added in release 0.6, and sent only by nodes with a quorum.
-	Contacts *Contacts // sent with a Hello, with Group, and periodically by the coordinator
+	Contacts *Contacts // a follower sends it with each Hello; the coordinator sends it with Group, and periodically
 	Ended    []string  // from the coordinator: the nodes whose processes are proved to have ended
 }
 
-// Contacts reports when the sender was last in contact with other nodes. The coordinator computes from these
-// reports when the leases of a node that has timed out must have lapsed: see outsiders.
+// Contacts reports when the sender was last in contact with other nodes. From these reports, the coordinator
+// computes the time by which the leases of a timed-out node must have lapsed: see outsiders.
 type Contacts struct {
 	Nodes         []Contact
-	CompleteSince int64 // the sender's outsiders.completeSince in cluster time; zero stands for never
+	CompleteSince int64 // see outsiders.completeSince; in cluster time, or zero if the sender knows no such time
 }
 
 // Contact is the last sign of life from one node.
 type Contact struct {
 	Name, Addr string
 	At         int64 // in cluster time
-	Missing    bool  // the node has timed out on the sender's side, so the sender counts it as an outsider
+	Missing    bool  // the node is an outsider: some node on the sender's side of a netsplit has timed it out
 	HasLapsed  bool  // the coordinator has confirmed that the node's leases have lapsed
 }
 
@@ -137,14 +138,16 @@ func (r *Contacts) find(name string) Contact {
 // Hello introduces a node to its coordinator. The Message that carries it contains all of the node's claims.
 type Hello struct {
 	From  Peer
-	Group string // the name of the coordinator that the sender has followed so far; empty if it is new or has stalled
+	Group string // the name of the sender's coordinator so far; empty if the sender is new or has stalled
 }
 
-// Hint carries a node's highlander.Member.Hint to the coordinator, the only node that stores the hints of
-// other nodes. It is a struct because gob would not transmit a pointer to an empty string.
+// Hint carries highlander.Member.Hint, a text that a node publishes about itself for `highlander status`.
+// Only the coordinator stores the hints of other nodes. Hint is a struct because gob would not transmit a
+// pointer to an empty string.
 type Hint struct{ Text string }
 
-// Note carries a message sent with highlander.MessageSender from the coordinator to the holder of a lease.
+// Note is a short text that the coordinator forwards to the holder of a lease. Users send such texts through
+// highlander.MessageSender.
 type Note struct {
 	Claim uint64
 	Text  string

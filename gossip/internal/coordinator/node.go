@@ -6,8 +6,8 @@ const (
 	// TickEvery is the longest time that the driver may let pass between two calls of Advance and Ready.
 	TickEvery = 100 * time.Millisecond
 
-	// PeerTimeout is how long a node may take to answer while memberlist reports it alive. Any other node
-	// gets a quarter of PeerTimeout (rule Time-out).
+	// PeerTimeout is how long a node may take to answer a check while memberlist reports it alive. If
+	// memberlist does not report it alive, the limit is a quarter of PeerTimeout (rule Time-out).
 	PeerTimeout = 4 * time.Second
 
 	// maxRoundDelay is how long a busy node may postpone a round of background work: see Node.round.
@@ -49,13 +49,14 @@ type Node struct {
 	resumption resumption
 
 	outbox     outbox
-	ready      Ready         // the output collected for the next Ready, except the messages, which are in outbox
+	ready      Ready         // the output collected for the next call of Node.Ready; messages are collected in outbox
 	lastStream Stream        // the number of the newest stream, whether dialed or accepted
 	roundAt    time.Duration // when the next round of background work is due
 }
 
-// New returns a Node that does not know any other node yet. now is the local time that corresponds to
-// self.Born. Local time must come from a monotonic clock that keeps running while the machine is suspended.
+// New returns a Node that does not know any other node yet. self.Born is the node's start on the wall clock,
+// and now is the same instant in local time. Local time is read from a monotonic clock, which must keep
+// running while the machine is suspended.
 func New(self Peer, now, peerTimeout time.Duration) *Node {
 	members, table := newMembers(self, now), newTable()
 	n := &Node{
@@ -113,14 +114,15 @@ func (n *Node) Ready() Ready {
 }
 
 // round does the background work about once per TickEvery: it updates and replicates records, retries saves,
-// and rebalances. If the current Ready already contains messages or grants, they may be part of a hand-over,
-// so round waits for up to maxRoundDelay rather than delay them.
+// and rebalances. If the current Ready already contains messages or grants, an id may be changing hands, and
+// background work would slow that down. The round is then postponed, by at most maxRoundDelay.
 func (n *Node) round() {
 	busy := len(n.outbox.sends) > 0 || len(n.ready.Granted) > 0
 	if n.clock.now < n.roundAt || busy && n.clock.now < n.roundAt+maxRoundDelay {
 		return
 	}
-	n.roundAt = n.clock.now + TickEvery - 10*time.Millisecond // the driver's next tick may come slightly early
+	// Schedule the next round slightly early, so that it still runs if the driver's next tick is early too.
+	n.roundAt = n.clock.now + TickEvery - 10*time.Millisecond
 
 	if n.hasCompleteList() {
 		n.updateRecords()
