@@ -9,9 +9,9 @@ import (
 	"highlander/internal/hooks"
 )
 
-// This file routes loads and saves. Every request goes through the coordinator, which serves only the holder
-// on its list (rule Holder only), and only after all followers have uploaded their checkpoints (rule Upload).
-// A save passes through these methods:
+// This file routes loads and saves. Every request goes through the coordinator. The coordinator serves a
+// request only if its list shows the sender as the id's holder (rule Holder only), and only after all
+// followers have uploaded their checkpoints (rule Upload). A save passes through these methods:
 //
 //	holder        request, submit
 //	coordinator   serveRequests, beginSave
@@ -19,15 +19,15 @@ import (
 //	coordinator   noteStored, confirmIfStored
 //	holder        receiveReply, continueSave
 
-// Load requests the checkpoint in a slot for the lease with the given claim number. The outcome appears in
-// Ready.Results, with the Seq that Load returns.
+// Load requests a checkpoint of the lease with the given claim number. slot selects which of the id's
+// checkpoints to load. The outcome appears in Ready.Results, with the Seq that Load returns.
 func (n *Node) Load(number uint64, slot hooks.Slot) uint64 {
 	return n.request(Request{Claim: number, slot: slot})
 }
 
-// Save requests that data replace the checkpoint in a slot, for the lease with the given claim number. The
-// outcome appears in Ready.Results, with the Seq that Save returns. The node retains data, so the caller must
-// not modify it.
+// Save requests that data be stored as a checkpoint of the lease with the given claim number. slot selects
+// which of the id's checkpoints to replace. The outcome appears in Ready.Results, with the Seq that Save
+// returns. The node retains data, so the caller must not modify it.
 func (n *Node) Save(number uint64, slot hooks.Slot, data []byte) uint64 {
 	return n.request(Request{Claim: number, Save: true, slot: slot, Data: data})
 }
@@ -82,8 +82,8 @@ func (n *Node) resubmitAll() {
 }
 
 // resaveCheckpoints saves a lease's latest checkpoints again after the lease has received a new token. A
-// holder on the other side of a netsplit may have saved meanwhile, and the new token makes this lease's
-// checkpoints win (rule Save again).
+// holder on the other side of a netsplit may have saved the same id meanwhile. The checkpoint with the higher
+// token wins, so saving again replaces that holder's data (rule Save again).
 func (n *Node) resaveCheckpoints(number uint64) {
 	requests := n.requests.of(number)
 	if requests == nil {
@@ -92,8 +92,8 @@ func (n *Node) resaveCheckpoints(number uint64) {
 	requests.saveAgain(number)
 	n.resubmit(requests)
 
-	// A coordinator of release 0.2 cannot serve a save of a job's checkpoint, but it does replicate records.
-	// So put the record that the save would have produced directly into the table.
+	// A coordinator of release 0.2 cannot save the checkpoint of a scheduled job, but it does replicate
+	// records. So write the checkpoint directly to this node's table, from where it is replicated.
 	isReplicaOnly := n.upstream.acceptsRecords() && !n.upstream.servesJobs
 	if own := requests.latest[hooks.JobSlot]; own.seq != 0 && isReplicaOnly {
 		c := n.claims.get(number)
@@ -109,7 +109,8 @@ func (n *Node) failRequests(number uint64, err error) {
 }
 
 // receiveReply handles the coordinator's reply to a request, and stores the checkpoint in this node's table.
-// A load is then complete. A save is complete once this node has written it to its state folder.
+// That completes a load. A save completes later, when this node has written the checkpoint to its state
+// folder.
 func (n *Node) receiveReply(reply Reply) {
 	r, found := n.requests.find(reply.Claim, reply.Seq)
 	if !found {
@@ -140,8 +141,9 @@ func (n *Node) serveRequests() {
 	if n.queue.isEmpty() || !n.hasCompleteList() {
 		return
 	}
-	// Without a quorum, a Load could miss a save made on the other side of a netsplit. Before all uploads are
-	// in, it could miss a save that only a follower stores.
+	// While this node is below its quorum, a Load could miss a save made on the other side of a netsplit.
+	// Until all followers have uploaded their checkpoints, a Load could miss a save that only a follower
+	// stores. In both cases, leave the requests queued.
 	if !n.quorum.isReached() || slices.ContainsFunc(n.members.peers, (*peer).owesUpload) {
 		return
 	}
@@ -172,8 +174,8 @@ func (n *Node) reply(to *peer, reply Reply) {
 	}
 }
 
-// beginSave applies a holder's save to the coordinator's table, and starts to replicate it and write it to
-// disk.
+// beginSave applies a holder's save to the coordinator's table. It then starts to replicate the save and to
+// write it to disk.
 func (n *Node) beginSave(r queuedRequest, holder *claim) {
 	record := checkpointRecord(holder.ID, r.slot, Checkpoint{Token: r.Token, Seq: r.Seq, Data: r.Data})
 	earlier := n.table.get(record.ID).Checkpoint
@@ -183,9 +185,10 @@ func (n *Node) beginSave(r queuedRequest, holder *claim) {
 	n.awaitWrite(record.ID, coordinatorCopy{number: save.number, earlier: earlier})
 }
 
-// replicate asks enough followers to store and confirm a save. It starts with the nodes on the holder's and
-// the coordinator's hosts. If those hosts are too few, it adds the hosts of the id's standbys, and then all
-// other hosts. Standbys that need not confirm the save still receive a copy.
+// replicate asks enough followers to store and confirm a save. It starts with the nodes on the holder's host
+// and the coordinator's host. If these hosts are too few, it adds the hosts of the standbys, the nodes that
+// wait for the id. If that is still too few, it asks all followers. The standbys receive a copy in any case,
+// even if they are not asked to confirm it.
 func (n *Node) replicate(save *unconfirmedSave, standbys []*peer) {
 	asked := n.members.withSiblings(save.from, n.members.self)
 	if !n.quorum.areEnoughCopies(asked, &n.members) {
@@ -206,8 +209,8 @@ func (n *Node) copyTo(followers []*peer, id string, confirm []uint64) {
 	}
 }
 
-// askToStore sends a save to those candidates that still need it. Each of them confirms when it has stored
-// the save.
+// askToStore sends a save to the candidates that still need it: see unconfirmedSave.ask. Each of them sends a
+// confirmation when it has stored the save.
 func (n *Node) askToStore(save *unconfirmedSave, candidates []*peer) {
 	n.copyTo(save.ask(candidates, n.clock.now), save.recordID, []uint64{save.number})
 }
@@ -219,7 +222,8 @@ func (n *Node) noteStored(number uint64, p *peer) {
 	}
 }
 
-// confirmIfStored replies to the holder if enough nodes have stored its save, and reports whether they have.
+// confirmIfStored reports whether enough nodes have stored a save. If so, it also confirms the save to the
+// holder.
 func (n *Node) confirmIfStored(save *unconfirmedSave) bool {
 	if !n.quorum.areEnoughCopies(save.storedBy, &n.members) {
 		return false
@@ -231,8 +235,9 @@ func (n *Node) confirmIfStored(save *unconfirmedSave) bool {
 	return true
 }
 
-// retryConfirmations asks all followers to store the overdue saves. It first recounts the copies of each
-// save, which may be enough by now if the cluster has shrunk.
+// retryConfirmations handles the saves that are still unconfirmed after confirmRetry, by asking all followers
+// to store them. It first counts the copies of each save again, because fewer copies may be needed if the
+// cluster has shrunk.
 func (n *Node) retryConfirmations() {
 	for _, save := range n.confirmations.overdue(n.clock.now) {
 		if !n.confirmIfStored(save) {

@@ -14,8 +14,9 @@ func (n *Node) Acquire(id, meta string) uint64 {
 func (n *Node) AcquireWith(id string, opts highlander.AcquireOptions) uint64 {
 	c := n.claims.add(Claim{
 		ID: id, Meta: opts.Meta, Since: n.Clock(), Placement: opts.Placement, StopWithin: opts.StopWithin,
-		// Below the quorum, do not send the claim yet. A coordinator that is configured with a lower quorum
-		// would grant the id again and again, and each lease would lapse at once.
+		// While this node is below its quorum, do not send the claim. Otherwise a coordinator that is
+		// configured with a lower quorum would grant the id again and again, and each lease would lapse at
+		// once.
 		withheld: !n.quorum.isReached(),
 	})
 	n.submitClaim(c)
@@ -28,7 +29,8 @@ func (n *Node) Release(number uint64) {
 		return
 	}
 	c := n.claims.release(number)
-	// Record the release here too, because the coordinator may die before it has replicated its own record.
+	// Record the release in this follower's table too, because the coordinator may die before it has
+	// replicated the release.
 	if c.Token != 0 && !n.members.isCoordinator() {
 		n.table.mergeQuietly(releaseRecord(n.members.self.Name, c, n.clock), n.upstream.stream)
 	}
@@ -76,7 +78,7 @@ func (n *Node) Unpin(number uint64) {
 }
 
 // submitCondition sends a claim's Condition and Pinned fields to the coordinator. It does not send the whole
-// claim, because that could overwrite a newer token that the coordinator has just granted.
+// claim, because the claim's token could overwrite a newer token that the coordinator has just granted.
 func (n *Node) submitCondition(number uint64) {
 	c := n.claims.get(number)
 	update := Claim{Number: number, Condition: c.Condition, Pinned: c.Pinned}
@@ -91,8 +93,8 @@ func (n *Node) submitCondition(number uint64) {
 func (n *Node) applyDecision(decision Claim) {
 	switch number := decision.Number; {
 	case !n.claims.has(number):
-		// This node released the claim while the decision was in flight. The coordinator will receive the
-		// release.
+		// This node released the claim while the decision was in flight. Ignore the decision: the coordinator
+		// will learn of the release.
 	case decision.Over:
 		n.ready.Lost = append(n.ready.Lost, n.claims.remove(number))
 		n.failRequests(number, highlander.ErrConflict)

@@ -26,17 +26,18 @@ func (n *Node) Restore(state NodeState, records []Record, optional bool) {
 	}
 }
 
-// awaitWrite calls continueSave once the record with the given id is on disk. On a node without a state
-// folder, it does so at once.
+// awaitWrite calls continueSave once the record with the given id is on disk. A node without a state folder
+// calls continueSave immediately.
 func (n *Node) awaitWrite(id string, save waitingSave) {
 	if n.folder == nil || !n.folder.await(id, save, n.clock.now) {
 		n.continueSave(save, nil)
 	}
 }
 
-// continueSave takes the next step of a save after this node's write of it has succeeded, failed or timed
-// out. Only the holder reports err. The coordinator and the followers count as having stored the save even if
-// their write failed, because the holder writes the save to its own disk too (rule Bad disk).
+// continueSave takes the next step of a save after this node's disk write has succeeded, failed or timed out.
+// err is the error of the write, and fails the save only on the holder. The coordinator and the followers
+// count as having stored the save even if their write failed, because the holder writes the save to its own
+// disk too (rule Bad disk).
 func (n *Node) continueSave(save waitingSave, err error) {
 	switch save := save.(type) {
 	case followerCopy:
@@ -46,8 +47,8 @@ func (n *Node) continueSave(save waitingSave, err error) {
 	case coordinatorCopy:
 		n.noteStored(save.number, n.members.self)
 	case holderCopy:
-		// During the write, the lease may have ended, or may have got a new token and resubmitted the save.
-		// Do not report a result in those cases.
+		// Report a result only if the lease still has the same token. During the write, the lease may have
+		// ended, or may have received a new token and submitted the save again.
 		if n.claims.get(save.claim).Token == save.token && save.requests.remove(save.seq) {
 			n.ready.Results = append(n.ready.Results, Result{Seq: save.seq, Err: err})
 		}
@@ -64,7 +65,8 @@ func (n *Node) confirmWhenWritten(m Message) {
 	n.awaitWrite(id, followerCopy{stream: n.upstream.stream, confirm: m.Confirm})
 }
 
-// writeFolder continues the saves whose wait for the disk has timed out, and starts the next Write.
+// writeFolder lets the saves that have waited too long for the disk continue without it. It then starts the
+// next Write, if a Write is due.
 func (n *Node) writeFolder() {
 	if n.folder == nil {
 		return
@@ -84,9 +86,9 @@ func (n *Node) state() NodeState {
 	return NodeState{Clock: max(n.Clock(), int64(n.list.topToken)), Others: n.otherFolders(), Synced: n.syncMark()}
 }
 
-// syncMark returns the SyncMark to write once all records of the table are on disk. It returns the zero mark
-// unless this node reaches its quorum and has received the checkpoints of a cluster that serves loads and
-// saves.
+// syncMark returns the SyncMark to write once all records of the table are on disk. The mark declares the
+// state folder up to date. It is therefore zero unless this node reaches its quorum, its cluster already
+// serves loads and saves, and it has received that cluster's checkpoints.
 func (n *Node) syncMark() SyncMark {
 	if !n.resumption.done || !n.quorum.isReached() || !n.HasCheckpoints() {
 		return SyncMark{}
@@ -102,8 +104,8 @@ func (n *Node) Written(result WriteResult) {
 }
 
 // LastWrite returns the final Write of a node that shuts down: everything that is not on disk yet, and the
-// ends of the node's leases. The driver must perform it after any Write in progress. Call it after Leave, and
-// only on a node with a state folder.
+// ends of the node's leases. The driver must finish any Write in progress before it performs this final Write.
+// Call LastWrite after Leave, and only on a node with a state folder.
 func (n *Node) LastWrite() Write {
 	for _, c := range n.claims.submitted() {
 		if c.Token != 0 {

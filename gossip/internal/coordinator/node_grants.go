@@ -19,7 +19,8 @@ func (n *Node) setClaims(p *peer, claims []Claim) {
 	}
 }
 
-// updateClaim adds or replaces a claim of p on the list, or removes the claim if it is marked as Over.
+// updateClaim adds or replaces a claim of p on the list, or removes the claim if c.Over says that it has
+// ended.
 func (n *Node) updateClaim(p *peer, c Claim) {
 	if old := p.claims[c.Number]; old != nil {
 		if c.Over && old.isLease() {
@@ -35,8 +36,8 @@ func (n *Node) updateClaim(p *peer, c Claim) {
 	}
 }
 
-// hasCompleteList reports whether this node is the coordinator, knows the leases of all nodes, and has chosen
-// a holder for every changed id.
+// hasCompleteList reports whether this node is the coordinator, knows the leases of all nodes, and has no
+// changes of claims left that decide has yet to process.
 func (n *Node) hasCompleteList() bool {
 	if !n.members.isCoordinator() || n.list.hasChanges() {
 		return false
@@ -77,12 +78,14 @@ func (n *Node) mergeGroups() {
 // chooseHolder resolves a conflict between the holders of an id, or grants the id if it is free.
 func (n *Node) chooseHolder(e *entry, groupSizes map[string]int) {
 	if e.awaitsHolderClaims() {
-		return // decide later: the holder's next Hello marks the id as changed again
+		// Decide later, when the holder has resent its claims. Its Hello marks the id as changed again.
+		return
 	}
 
 	holder, losers := e.rankHolders(groupSizes)
 	for _, c := range losers {
-		// A fenced resource may have seen the loser's token, and would then reject a lower token.
+		// A resource that checks fencing tokens may have seen the loser's token, and then rejects any lower
+		// token. So the winner needs a new token if the loser's token is higher.
 		holder.needsNewToken = holder.needsNewToken || c.Token > holder.Token
 		n.history.noteConflict(c, holder, n.clock)
 		n.list.remove(c)
@@ -103,7 +106,8 @@ func (n *Node) chooseHolder(e *entry, groupSizes map[string]int) {
 		n.list.deferGrant(e)
 	}
 	n.updateRecord(e.id)
-	e.applyHistory(&n.history, n.clock) // again, because the holder or the id's history may just have changed
+	// Apply the history again, because the steps above may have changed the holder or the id's history.
+	e.applyHistory(&n.history, n.clock)
 }
 
 // areGrantsBlocked reports whether this node must not grant any free id, because it is on the smaller side of
@@ -112,20 +116,20 @@ func (n *Node) areGrantsBlocked() bool {
 	return n.absences.isSmallerSide(n.clock.now) || !n.quorum.isReached()
 }
 
-// mayGrant reports whether a free id may be granted now to next, the first claim in line for it.
-func (n *Node) mayGrant(next *claim) bool {
-	return !n.areGrantsBlocked() && n.clock.now >= n.stoppedBy(next)
+// mayGrant reports whether the claim c, which is first in line for a free id, may be granted now.
+func (n *Node) mayGrant(c *claim) bool {
+	return !n.areGrantsBlocked() && n.clock.now >= n.stoppedBy(c)
 }
 
-// stoppedBy returns the time by which any node outside this side of a netsplit must have stopped its child
-// for the free id that next waits for. Without a quorum, such a node never stops its child, so waiting is
-// pointless and the result is longAgo.
-func (n *Node) stoppedBy(next *claim) time.Duration {
+// stoppedBy returns the time by which all nodes outside this side of a netsplit must have stopped their
+// children for the free id that the claim c waits for. If no quorum is configured, such a node never stops its
+// child, so waiting is pointless and the result is longAgo.
+func (n *Node) stoppedBy(c *claim) time.Duration {
 	if !n.quorum.isRequired() {
 		return longAgo
 	}
-	n.updateRecord(next.ID)
-	return n.outsiders.stoppedBy(n.history.vacancyFor(next, &n.members, n.clock), n.clock.now)
+	n.updateRecord(c.ID)
+	return n.outsiders.stoppedBy(n.history.vacancyFor(c, &n.members, n.clock), n.clock.now)
 }
 
 // grant gives a claim a new token that is higher than all known tokens, and sends the decision to the claim's
@@ -155,46 +159,47 @@ func (n *Node) rebalance() {
 	}
 }
 
-// AskToMove asks the holder of id to release the lease that began at the cluster time won. If the id now has
-// a different lease, it does nothing, so a request can safely be retried. The id goes to the node named to
-// or, if to is empty, to the node that is next in line. refused explains why the lease cannot move, and is
-// empty on success. Call AskToMove only on the coordinator.
-func (n *Node) AskToMove(id string, won int64, to string) (refused string) {
+// AskToMove asks the holder of id to release the lease that began at the cluster time wonAt. If the id now has
+// a different lease, AskToMove does nothing, so the call can safely be retried. The id goes to the node named
+// toNode or, if toNode is empty, to the node that is next in line. The result explains why the lease cannot
+// move, and is empty on success. Call AskToMove only on the coordinator.
+func (n *Node) AskToMove(id string, wonAt int64, toNode string) (refused string) {
 	e := n.list.entry(id)
 	holder := e.holder()
 	if holder == nil {
 		return "no node has it"
 	}
-	next := e.nextElsewhere(holder, to, n.clock)
+	next := e.nextElsewhere(holder, toNode, n.clock)
 	switch {
-	case holder.Won != won:
+	case holder.Won != wonAt:
 		return ""
 	case !holder.peer.follower.claimsKnown:
 		return "its holder does not answer"
-	case next == nil && to == "":
+	case next == nil && toNode == "":
 		return "no other node waits for it"
 	case next == nil:
-		return "node " + strconv.Quote(to) + " does not wait for it"
+		return "node " + strconv.Quote(toNode) + " does not wait for it"
 	}
 	e.planMove(next.peer)
 	n.sendClaim(holder.peer, Claim{Number: holder.Number, Move: true})
 	return ""
 }
 
-// SendNote forwards a message to the holder of an id. Call it only while Holders returns ok.
+// SendNote sends text, as a Note, to the holder of an id. Call it only while the ok result of Holders is true.
 func (n *Node) SendNote(id, text string, nonce uint32) error {
 	holder := n.list.holderOf(id)
 	if holder == nil {
 		return highlander.ErrNotHeld
 	}
 
+	// A holder on another node may be slow and have no stream. The note is then dropped.
 	note := Note{Claim: holder.Number, Text: text, Nonce: nonce}
 	switch p := holder.peer; {
 	case p == n.members.self:
 		n.ready.Notes = append(n.ready.Notes, note)
 	case p.follower.generation != extended:
 		return fmt.Errorf("%w: the holder %s runs a release without messages", errors.ErrUnsupported, p.Name)
-	case p.follower.isConnected(): // otherwise the holder is slow, and the message is dropped
+	case p.follower.isConnected():
 		n.send(p.follower.stream, Message{Notes: []Note{note}})
 	}
 	return nil

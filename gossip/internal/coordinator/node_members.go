@@ -11,8 +11,9 @@ import (
 // Listed reports that memberlist considers a node alive.
 func (n *Node) Listed(q Peer) {
 	// A short-lived process, such as a database migration, can shut down before memberlist reports its start.
-	// Do not make it a member again: it would then seem to die, which would count against its host, and the
-	// cluster would wait for its state folder after a power failure.
+	// Ignore such a late report. Otherwise the process would become a member again and then seem to die.
+	// Placement would count that death against its host, and the cluster would wait for its state folder after
+	// a power failure.
 	if n.members.hasLeft(q.Name) {
 		return
 	}
@@ -22,7 +23,7 @@ func (n *Node) Listed(q Peer) {
 }
 
 // ListedUnreadable reports that memberlist considers a node alive, but this node cannot parse its metadata.
-// That node may hold any id, so no id is granted while it is listed (rule Bad metadata).
+// That node may hold any id, so no id is granted while memberlist reports it alive (rule Bad metadata).
 func (n *Node) ListedUnreadable(name string) { n.members.markUnreadable(name) }
 
 // AddrChanged reports a node's current address, which may differ from its known address. If the node's
@@ -36,8 +37,8 @@ func (n *Node) AddrChanged(q Peer) {
 	}
 }
 
-// setAddr stores a peer's address. If the coordinator's address has changed, it closes the stream to the old
-// address.
+// setAddr stores a peer's address. If the peer is the coordinator and its address has changed, setAddr closes
+// the stream to the old address.
 func (n *Node) setAddr(p *peer, addr string) {
 	if changed := n.members.setAddr(p, addr); changed && p == n.members.coordinator {
 		n.disconnect()
@@ -62,27 +63,29 @@ func (n *Node) Ended(name string) {
 	if p != nil {
 		n.dropPeer(p, aliveAt)
 
-		// Too few hosts are left for a quorum. The process that replaces p may join the other side of a
-		// netsplit and give that side a quorum, without this node learning of it (rule Assume the worst).
+		// If too few hosts are left for a quorum, assume that this node is cut off. The process that replaces
+		// p may join the other side of a netsplit and give that side a quorum, without this node learning of
+		// it (rule Assume the worst).
 		if !n.quorum.isPossibleAmong(&n.members) && !n.outsiders.haveAllLapsed(n.clock.now) {
 			n.outsiders.noteCutOff()
 		}
 	}
 
-	// Tell the followers. With a quorum, a refused connection proves an end only to a node that also saw the
-	// stream close, and followers have no streams with each other (rule Refusal).
+	// With a quorum, the followers cannot prove the end themselves, so tell them. A refused connection is
+	// proof only to a node that also saw its stream with the ended node close, and followers have no streams
+	// with each other (rule Refusal).
 	if (p != nil || wasOutsider) && n.quorum.isRequired() && n.members.isCoordinator() {
 		n.sendToFollowers(Message{Ended: []string{name}})
 	}
 }
 
-// Refused reports that a node's port refuses both TCP connections and UDP packets. bySibling is true if the
-// port also refuses another node on the same host.
+// Refused reports that a node's port refuses both TCP connections and UDP packets. bySibling is true if a
+// sibling of that node, on its own host, has confirmed the refusal.
 //
-// A firewall can cause a refusal while the node keeps running. So a refusal is ignored while a stream with
-// the node is open. With a quorum, it proves that the node has ended only if the node's kernel has also
-// closed its stream, or if the refusal was seen on the node's own host, where no firewall between hosts can
-// be the cause (rule Refusal).
+// A refusal normally means that the node has ended, but a firewall can also cause it. So a refusal is ignored
+// while a stream with the node is open. With a quorum, it counts as proof only in two cases (rule Refusal).
+// Either the node's kernel has also closed its stream (see HungUp), or the refusal was seen on the node's own
+// host, where a firewall between hosts cannot be the cause.
 func (n *Node) Refused(name string, bySibling bool) {
 	p := n.members.find(name)
 	isProof := bySibling || (p != nil && (p.contact.hungUp || p.SameHost(n.members.self.Peer)))
@@ -91,13 +94,15 @@ func (n *Node) Refused(name string, bySibling bool) {
 	case isProof || !n.quorum.isRequired():
 		n.Ended(name)
 	default:
-		n.absences.noteEnded(name) // status stops listing the node as missing, but grants still wait for it
+		// The end is likely but not proved. `highlander status` stops listing the node as missing, but grants
+		// still wait for the node's leases to expire.
+		n.absences.noteEnded(name)
 	}
 }
 
 // Leaving reports a UDP packet in which a node announces its shutdown. The packet is ignored while a stream
-// with that node is open, because the node's last messages may still be in flight there. The stream itself
-// ends with the same announcement.
+// with that node is open, because the node's last messages may still be in flight there. The node repeats the
+// announcement at the end of the stream.
 func (n *Node) Leaving(name string) {
 	if p := n.members.find(name); p != nil && !n.hasStreamWith(p) {
 		n.Left(name)
@@ -118,9 +123,9 @@ func (n *Node) Heard(q Peer, clock int64) {
 	n.heardFrom(p)
 }
 
-// Referred reports which coordinator a node follows through which this node joins the cluster. If that
-// coordinator has started recently, memberlist may not report it yet. Without this call, this node could
-// become a second coordinator when the node that it joined through ends (rule Announce).
+// Referred reports the coordinator that another node has named in its greeting, when this node joins the
+// cluster through that other node. memberlist may not report a recently started coordinator yet. If the other
+// node then ended, this node might know no older node, and would become a second coordinator (rule Announce).
 func (n *Node) Referred(coordinator Peer) { n.members.learn(coordinator, n.clock.now) }
 
 func (n *Node) heardFrom(p *peer) {
@@ -149,25 +154,28 @@ func (n *Node) Accepted(name string) {
 func (n *Node) Starved() { n.detector.noteStarved(n.clock.now) }
 
 // Idled reports that the driver has not run for the given time. A pause of over a second is a stall, during
-// which other nodes may have taken over this node's leases. So this node leaves its group until a message on
-// one of its streams shows that it has not been timed out (rule Stall).
+// which other nodes may have taken over this node's leases. So this node leaves its group, which makes it lose
+// a conflict with a new holder. It rejoins when a message on one of its streams shows that the sender has not
+// timed it out (rule Stall).
 func (n *Node) Idled(pause time.Duration) {
 	if pause > n.detector.timeout {
 		n.outsiders.noteCutOff()
 	}
 	switch n.detector.notePause(pause, n.members.peers, n.clock.now) {
 	case shortStall:
-		// Keep the streams open, but trust each only after a new message shows that its other end has kept it
-		// open too.
+		// Keep the streams open, but do not trust a stream until a new message shows that the other end has
+		// kept it open too.
 		n.upstream.startBacklog(n.Clock(), n.groups.own())
 		n.groups.remove(n.members.self)
-		// Do not ask while answers to an earlier request are outstanding. Otherwise a coordinator that keeps
-		// stalling would never know all claims at once, and could never grant an id.
+		// Ask the followers to resend their claims, unless a follower has yet to answer an earlier request.
+		// Without that exception, a coordinator that keeps stalling would never know all claims at once, and
+		// could never grant an id.
 		if !slices.ContainsFunc(n.members.peers, (*peer).owesHello) {
 			n.askAllForClaims()
 		}
 	case longStall:
-		// The other nodes have timed this node out. Reconnect, and have all claims sent again.
+		// The other nodes have probably timed this node out. Reconnect to the coordinator, and ask any
+		// followers to resend their claims.
 		n.groups.remove(n.members.self)
 		n.disconnect()
 		n.askAllForClaims()
@@ -189,7 +197,8 @@ func (n *Node) checkPeers() {
 			n.ready.Slow = append(n.ready.Slow, p.Peer)
 		}
 		if recovered {
-			n.list.reconsider(p) // p could not be granted any id while it was slow
+			// p was skipped while it was slow, so decide again on the ids that it claims.
+			n.list.reconsider(p)
 		}
 
 		switch {
@@ -197,7 +206,9 @@ func (n *Node) checkPeers() {
 			p.contact.resetAnswerTimer(now)
 		case n.detector.hasTimedOut(p, &n.members, now):
 			n.timeOut(p)
-			n.askAllForClaims() // a netsplit may have cut off other peers too (rule Resend)
+			// A netsplit may have cut off other peers too. Find them by asking all followers to resend their
+			// claims (rule Resend).
+			n.askAllForClaims()
 		default:
 			n.check(p)
 		}
@@ -224,8 +235,9 @@ func (n *Node) timeOut(p *peer) {
 	n.dropPeer(p, contactAt)
 }
 
-// dropPeer takes a peer that is gone out of its group, closes its stream, and removes its claims. contactAt
-// is the time until which the peer may have answered the pings of other nodes.
+// dropPeer cleans up after a peer is gone: it takes the peer out of its group, closes its stream, and removes
+// its claims. contactAt is the time until which the peer may have extended the leases of outsiders by
+// answering their pings.
 func (n *Node) dropPeer(p *peer, contactAt time.Duration) {
 	n.outsiders.noteLost(p, contactAt, !slices.ContainsFunc(n.members.present(), p.SameHost))
 	n.groups.remove(p)

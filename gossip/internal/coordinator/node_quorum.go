@@ -7,12 +7,12 @@ import (
 	"highlander"
 )
 
-// This file handles the pings and contact reports of a cluster with a quorum. It updates quorum and
-// outsiders.
+// This file handles the pings of a cluster with a quorum, and the reports in which nodes tell each other when
+// they last heard from other nodes. It updates the parts quorum and outsiders.
 
-// Pinged reports a ping from a node, and returns whether the driver should answer it. An answer extends the
-// sender's leases, so the contact is recorded: if the sender times out later, the wait for its ids counts
-// from here (rule Last contact).
+// Pinged reports a ping from a node, and returns whether the driver should answer it. The sender keeps its
+// leases only while its pings are answered, so Pinged records the time of this contact. If the sender times
+// out later, the wait for its leases to expire counts from its last contact (rule Last contact).
 func (n *Node) Pinged(name string) (sender Peer, answer bool) {
 	p := n.members.find(name)
 	if p == nil || p.presence == gone {
@@ -73,9 +73,12 @@ func (n *Node) probeHosts() {
 	}
 }
 
-// refreshContacts asks each follower for a new Hello once the leases of a timed-out node should have lapsed.
-// The Hello reports the follower's last contact with that node, and so shows whether the follower has
-// extended those leases by answering a ping. Grants wait for these Hellos (rule Last contact).
+// refreshContacts asks the followers for new Hellos, to find out whether an outsider's leases have lapsed.
+//
+// An outsider's leases lapse one time-out after the last answer to its pings. But a follower may have answered
+// the outsider more recently than the coordinator knows. So when that time-out has passed by the coordinator's
+// count, each follower must send a Hello, which says when that follower last heard from the outsider. Grants
+// wait for these Hellos (rule Last contact).
 func (n *Node) refreshContacts() {
 	lapse := n.outsiders.lastLapse(n.clock.now)
 	for _, p := range n.members.peers {
@@ -85,16 +88,21 @@ func (n *Node) refreshContacts() {
 	}
 }
 
-// confirmContacts runs on a coordinator that knows the claims of all nodes. It determines whose leases have
-// lapsed, and since when no unknown node can have had a quorum, and sends both results to the followers. A
-// follower cannot determine this from its own pings, because a peer that answers them may also be extending
-// the leases of a holder that only this peer knows.
+// confirmContacts determines two things, and sends both to the followers: which outsiders' leases have lapsed,
+// and since when this side knows of every node that may have a quorum (see outsiders.completeSince). Call it
+// only on a coordinator whose list is complete.
+//
+// A follower cannot determine these results itself. A peer that answers the follower's pings may also answer
+// the pings of a holder that the follower does not know, and so extend that holder's leases.
 func (n *Node) confirmContacts() {
 	if !n.quorum.isRequired() {
 		return
 	}
 	for _, p := range n.members.peers {
-		if n.members.awaitsClaims(p) { // p is slow: grants may proceed without its claims, but its contacts are unknown
+		// If p's claims are still awaited although the list is complete, p is slow (rule Skip slow). So p has
+		// not reported when it last answered an outsider's ping. Assume that p answered the outsiders until
+		// its last contact with this node.
+		if n.members.awaitsClaims(p) {
 			n.outsiders.noteSlow(n.members.lastContact(p))
 		}
 	}
@@ -112,8 +120,8 @@ func (n *Node) confirmContacts() {
 	}
 }
 
-// contacts returns the value for Message.Contacts: this node's last contact with each outsider, and with each
-// of the given peers. It returns nil if no quorum is configured.
+// contacts returns the value for Message.Contacts: the time of each outsider's last contact with this side,
+// and of each given peer's last contact with this node. It returns nil if no quorum is configured.
 func (n *Node) contacts(peers []*peer) *Contacts {
 	if !n.quorum.isRequired() {
 		return nil

@@ -14,11 +14,12 @@ func (n *Node) updateRecord(id string) {
 	n.history.reconcile(id, n.list.holderOf(id), &n.members, n.clock)
 }
 
-// updateRecords updates the next page of records to match the list. The coordinator must know the claims of
-// all nodes.
+// updateRecords does what updateRecord does for the next PageSize changed records of the table. The
+// coordinator must know the claims of all nodes.
 func (n *Node) updateRecords() {
-	// A node that has only loaded its state folder may still be looking for its cluster, where the leases
-	// recorded in the folder may still be running. Do not record them as ended yet (rule Restored lease).
+	// A node that has loaded its state folder, but has neither followers nor claims yet, may still be looking
+	// for its cluster. The leases recorded in the folder may still be running in that cluster, so do not
+	// record them as ended yet (rule Restored lease).
 	isOnlyRestored := n.folder != nil && n.claims.last == 0 && !n.members.hasFollowers()
 	if !isOnlyRestored {
 		n.history.reconcilePage(&n.list, &n.members, n.clock)
@@ -26,7 +27,7 @@ func (n *Node) updateRecords() {
 }
 
 // Forget marks an id as forgotten, which drops its history. It fails if the id has a holder. Call it only
-// while Holders returns ok.
+// while the ok result of Holders is true.
 func (n *Node) Forget(id string) error {
 	if holder := n.list.holderOf(id); holder != nil {
 		return fmt.Errorf("%w by %s", highlander.ErrHeld, holder.peer.Name)
@@ -60,9 +61,9 @@ func (n *Node) sendFeed(s Stream, f *feed, budget int) {
 	}
 }
 
-// uploadCheckpoints sends all checkpoints in this node's table on stream s, and then a message with Uploaded.
-// A follower does this on each new stream (rule Upload), and the coordinator does it for a new node
-// (rule Copy on join).
+// uploadCheckpoints sends all checkpoints in this node's table on stream s, and then sets Message.Uploaded to
+// mark the end. A follower does this on each new stream (rule Upload), and the coordinator does it for a new
+// node (rule Copy on join).
 func (n *Node) uploadCheckpoints(s Stream) {
 	for records := range n.table.checkpointBatches {
 		n.send(s, Message{Records: records})
@@ -80,10 +81,10 @@ func (n *Node) receiveRecords(s Stream, records []Record) {
 	}
 }
 
-// reloadOutdated handles a follower whose state folder returns after the cluster has stopped waiting for it.
-// That folder may contain a newer checkpoint than the id's holder has loaded. The holder is then asked to
-// release its lease, so that the next holder loads the newer checkpoint before a save replaces it
-// (rule Late folder). Call reloadOutdated before merging the records in m.
+// reloadOutdated handles a follower that joins after the cluster has stopped waiting for the follower's state
+// folder (see resumption). The follower may upload a newer checkpoint than the id's holder has loaded. The
+// coordinator then asks the holder to release its lease, so that the next holder loads the newer checkpoint
+// before a save replaces it (rule Late folder). Call reloadOutdated before merging the records in m.
 func (n *Node) reloadOutdated(from *peer, m Message) {
 	if !n.resumption.isLate(from, m) {
 		return
@@ -92,16 +93,16 @@ func (n *Node) reloadOutdated(from *peer, m Message) {
 		id, _ := parseRecordID(r.ID)
 		holder, isNewer := n.list.holderOf(id), r.Checkpoint.compare(n.table.get(r.ID).Checkpoint) > 0
 		// A checkpoint with a higher token than the holder's comes from the other side of a netsplit. In that
-		// case the holder gets a new token instead, and saves its own checkpoint again.
+		// case the holder keeps its lease, gets a new token, and saves its own checkpoint again.
 		if holder != nil && isNewer && r.Checkpoint.Token < holder.Token {
 			n.sendClaim(holder.peer, Claim{Number: holder.Number, Move: true})
 		}
 	}
 }
 
-// Leave returns the last messages of a node that shuts down. They carry unsent records to the coordinator or,
-// from the coordinator, to the oldest follower, which is likely to succeed it. Do not use the node
-// afterwards, except to call LastWrite.
+// Leave returns the last messages of a node that shuts down. They carry the records that are not replicated
+// yet. A follower sends them to the coordinator, and the coordinator sends them to the oldest follower, its
+// likely successor. Do not use the node afterwards, except to call LastWrite.
 func (n *Node) Leave() []Send {
 	if !n.members.isCoordinator() && n.upstream.acceptsRecords() {
 		n.sendFeed(n.upstream.stream, &n.upstream.feed, leaveBudget)

@@ -7,8 +7,8 @@ import (
 	"highlander"
 )
 
-// This file answers the driver's queries. The methods from SideWait on only explain why something waits; the
-// protocol's decisions do not depend on them.
+// This file answers the driver's queries. SideWait and the methods below it explain to the user why something
+// waits; the protocol's decisions do not depend on them.
 
 // Coordinator returns the node that this node considers the coordinator: the oldest node that is not gone.
 func (n *Node) Coordinator() Peer { return n.members.coordinator.Peer }
@@ -29,8 +29,8 @@ func (n *Node) HasStreamWith(name string) bool {
 // HasEnded reports whether a node is gone because its process has ended, as opposed to having timed out.
 func (n *Node) HasEnded(name string) bool { return n.members.hasEnded(name) }
 
-// Hints returns each node's highlander.Member.Hint by node name. It leaves out the nodes whose claims the
-// coordinator is waiting for, because their hints may be out of date.
+// Hints returns, by node name, the text that each node publishes about itself: see highlander.Member.Hint. It
+// leaves out the nodes whose claims the coordinator is waiting for, because their hints may be out of date.
 func (n *Node) Hints() map[string]string {
 	hints := map[string]string{}
 	for _, p := range n.members.peers {
@@ -49,7 +49,8 @@ func (n *Node) IsStarved() bool { return n.detector.isStarved(n.clock.now) }
 // most likely runs an earlier release of the same program, so this node's own patience is used.
 func (n *Node) PatienceWith(q Peer) time.Duration { return n.detector.patienceWith(q) }
 
-// SlowPeers returns the names of the nodes that are slow, or were slow no longer ago than their patience.
+// SlowPeers returns the names of the nodes that are slow, or were recently slow. A node stays in the result
+// for the length of its patience after it has recovered.
 func (n *Node) SlowPeers() (names []string) {
 	for _, p := range n.members.peers {
 		if n.detector.wasSlow(p, n.clock.now) {
@@ -59,9 +60,9 @@ func (n *Node) SlowPeers() (names []string) {
 	return names
 }
 
-// StreamGrace returns how much longer than usual the driver should let a stream stay silent before closing
-// it. The result is zero unless this node is starved or the other end has recently been slow. Such a node
-// would take very long to open a new stream.
+// StreamGrace returns how much longer than usual the driver should let a stream stay silent before closing it.
+// The result is zero unless this node is starved or the other end has recently been slow. A starved or slow
+// node would take very long to open a new stream, so it is better to keep the old stream.
 func (n *Node) StreamGrace(s Stream) time.Duration {
 	return n.detector.streamGrace(n.peerOn(s), n.clock.now)
 }
@@ -96,7 +97,7 @@ type Holder struct {
 }
 
 // Holders returns the lease of an id, or all leases if id is empty. ok is false if this node is not the
-// coordinator, is still waiting for the claims of some peers, or has changes left to decide.
+// coordinator, is still waiting for the claims of some peers, or has not yet processed all changes of claims.
 func (n *Node) Holders(id string) (holders []Holder, ok bool) {
 	if !n.hasCompleteList() {
 		return nil, false
@@ -107,9 +108,10 @@ func (n *Node) Holders(id string) (holders []Holder, ok bool) {
 // PageSize limits how many ids one call of Inspect examines, so that the call does not delay a hand-over.
 const PageSize = 1000
 
-// Inspect returns the status of one page of ids, in the order of their last change. Pass zero as after for
-// the first page, and then the returned next, which is zero after the last page. An id that changes between
-// two calls appears again on a later page. ok means the same as for Holders.
+// Inspect returns the status of one page of ids, in the order of their last change. Pass zero to get the first
+// page. To get each further page, pass the cursor that the previous call returned as next. That cursor is zero
+// after the last page. An id that changes between two calls appears again on a later page. ok means the same
+// as for Holders.
 func (n *Node) Inspect(after uint64) (ids []highlander.IDStatus, next uint64, ok bool) {
 	if !n.hasCompleteList() {
 		return nil, 0, false
@@ -132,7 +134,8 @@ func (n *Node) Inspect(after uint64) (ids []highlander.IDStatus, next uint64, ok
 		}
 	}
 	if next == 0 {
-		n.sendRecords() // replicate now, so that what was reported is not lost if this node dies
+		// Replicate the records now, so that the status just reported survives if this node dies.
+		n.sendRecords()
 	}
 	return ids, next, true
 }
@@ -155,7 +158,8 @@ type Wait struct {
 	Reached int       // with BelowQuorum: how many hosts this node reaches, including its own
 }
 
-// SideWait returns why this node's side of a netsplit must not grant any lease, or the zero Wait if it may.
+// SideWait returns why this node's side of a netsplit must not grant any lease. It returns the zero Wait if
+// the side may grant leases.
 func (n *Node) SideWait() Wait {
 	switch {
 	case !n.quorum.isReached():
@@ -166,8 +170,8 @@ func (n *Node) SideWait() Wait {
 	return Wait{}
 }
 
-// Wait returns why the coordinator is not granting some or all free ids. Unlike SideWait, it scans all
-// deferred ids.
+// Wait returns why the coordinator is not granting some or all free ids. It costs more than SideWait, because
+// it examines every id whose grant has been postponed.
 func (n *Node) Wait() Wait {
 	if wait := n.SideWait(); wait.Cause != NoWait {
 		return wait
@@ -185,7 +189,8 @@ func (n *Node) Wait() Wait {
 	return Wait{Cause: HolderStopping, Until: n.clock.display(until)}
 }
 
-// SilentPeer is a node that is slow, or that has timed out and has not been replaced by a new host.
+// SilentPeer is a node that is slow or missing. A missing node no longer counts once a new host has replaced
+// it.
 type SilentPeer struct {
 	Peer
 	Since time.Time
@@ -193,8 +198,9 @@ type SilentPeer struct {
 
 // SilentPeers returns the nodes that do not answer, but whose processes are not known to have ended.
 func (n *Node) SilentPeers() (silent []SilentPeer) {
-	// Two followers may go without direct contact for a long time while memberlist watches them. So date the
-	// silence at most one time-out before this node noticed it.
+	// A node's last contact can be much older than its failure, because two followers rarely talk to each
+	// other while memberlist reports both alive. So report a silence as having begun at most one time-out
+	// before this node noticed it.
 	since := func(contactAt, noticedAt time.Duration) time.Time {
 		return n.clock.display(max(contactAt, noticedAt-n.detector.timeout))
 	}
@@ -209,8 +215,9 @@ func (n *Node) SilentPeers() (silent []SilentPeer) {
 	return silent
 }
 
-// Awaited returns the names of the nodes that a lookup may be waiting for: the slow nodes and those whose
-// claims are outstanding. On a follower that knows of no such node, it returns the coordinator.
+// Awaited returns the names of the nodes that may be delaying a query such as Holders: the slow nodes, and the
+// nodes whose claims the coordinator is waiting for. A follower that knows of no such node returns the name of
+// the coordinator.
 func (n *Node) Awaited() (names []string) {
 	for _, p := range n.members.peers {
 		if n.members.awaitsClaims(p) || p.contact.slow {

@@ -14,13 +14,15 @@ func (n *Node) Closed(s Stream) {
 	if s == n.upstream.stream {
 		n.upstream.noteClosed()
 	} else {
-		n.followers.noteClosed(s) // the follower may still be running, so its claims stay on the list
+		// The follower may still be running, so its claims stay on the list.
+		n.followers.noteClosed(s)
 	}
 }
 
-// HungUp reports that a direct stream has reached EOF although the node at the other end had not ended it.
-// The kernel closes a stream in this way when its process exits, whereas a firewall can only reset it. So a
-// hang-up is evidence of a death (rule Refusal). Call HungUp before Closed.
+// HungUp reports that a stream has reached EOF although the node at the other end had not announced that it
+// would close the stream. The kernel closes a stream in this way when its process exits, whereas a firewall
+// can only reset the stream. So a hang-up is evidence that the process has died (rule Refusal). Call HungUp
+// before Closed, and never for a stream that a third node relays.
 func (n *Node) HungUp(s Stream) {
 	if p := n.peerOn(s); p != nil {
 		p.contact.noteHungUp()
@@ -52,7 +54,9 @@ func (n *Node) Receive(s Stream, m Message) {
 	n.clock.catchUp(m.Clock)
 	for _, q := range m.Peers {
 		if m.Contacts.find(q.Name).Missing {
-			continue // the node has timed out, and is named only for older coordinators: see possibleHolders
+			// Skip a node that the sender has timed out. The sender names it only for the benefit of
+			// coordinators of earlier releases: see possibleHolders.
+			continue
 		}
 		p := n.members.learn(q, n.clock.now)
 		if n.groups.isForeign(m.Hello) {
@@ -102,8 +106,8 @@ func (n *Node) startCoordinating() {
 	n.resubmitAll()
 }
 
-// stopCoordinating removes this node's own claims and requests from its coordinator state. The claims of the
-// other nodes stay on the list.
+// stopCoordinating is called when an older node becomes the coordinator. It removes this node's own claims
+// from its list, and its own loads and saves from its queues. The claims of the other nodes stay on the list.
 func (n *Node) stopCoordinating() {
 	n.followers.detach(n.members.self)
 	n.list.removeAll(n.members.self)
@@ -130,11 +134,12 @@ func (n *Node) sayHello() {
 }
 
 // possibleHolders returns the nodes to name in a Hello, so that the coordinator waits for their claims. These
-// are all nodes that are not gone, even those that are only rumored, because a coordinator that has just
-// joined has missed their announcement (rule Announce).
+// are all nodes that are not gone, even nodes that this node knows only from the messages of others. The
+// previous coordinator announced each new node, but a coordinator that has just joined has missed those
+// announcements (rule Announce).
 //
-// With a quorum, it adds the nodes that have recently timed out. A coordinator of release 0.5 or earlier
-// ignores Message.Contacts, and would not learn of them otherwise.
+// With a quorum, the result also includes the nodes that have recently timed out. Message.Contacts reports
+// them too, but a coordinator of release 0.5 or earlier ignores that field.
 func (n *Node) possibleHolders() []Peer {
 	if !n.quorum.isRequired() {
 		return n.members.notGone()
@@ -142,7 +147,8 @@ func (n *Node) possibleHolders() []Peer {
 	return append(n.members.notGone(), n.absences.recent(n.clock.now)...)
 }
 
-// SetHint sets this node's highlander.Member.Hint, and sends it to the coordinator.
+// SetHint sets the text that this node publishes about itself (see highlander.Member.Hint), and sends it to
+// the coordinator.
 func (n *Node) SetHint(text string) {
 	changed := n.members.self.follower.setHint(text)
 	if changed && n.upstream.isOpen() { // without a stream, the next Hello carries the hint
@@ -150,8 +156,8 @@ func (n *Node) SetHint(text string) {
 	}
 }
 
-// receiveUpstream handles a message from the coordinator. After a stall of this node, it holds the messages
-// back until one arrives that was sent after the stall: see backlog.
+// receiveUpstream handles a message from the coordinator. If this node has stalled, the coordinator's messages
+// may be stale, so they are held back until a message arrives that was sent after the stall: see backlog.
 func (n *Node) receiveUpstream(m Message) {
 	n.upstream.noteAnswer()
 	n.heardFrom(n.members.coordinator)
@@ -221,15 +227,16 @@ func (n *Node) receiveHello(s Stream, m Message) {
 	}
 	n.setClaims(p, m.Claims)
 
-	// A new node normally has neither a group nor claims. But with shared ports, it may already have formed a
-	// group with the other new nodes of its host, so there it counts as new until it sets Resumed.
+	// A node that is new to the cluster normally has neither a group nor claims. But a node with a HostID
+	// shares its host with siblings, and may already have formed a group with new siblings. So such a node
+	// counts as new until it sets Message.Resumed, which says that its cluster serves loads and saves.
 	isNewNode := m.Hello.Group == "" && len(m.Claims) == 0 || p.HostID != "" && !m.Resumed
 	n.answerHello(p, isNewStream && isNewNode)
 }
 
-// answerHello replies to p's Hello with the list of members or, if this node is not the coordinator, with the
-// node that is. A new node also gets all checkpoints at once, because in a rolling deploy it may soon be the
-// only node left (rule Copy on join).
+// answerHello replies to p's Hello. The reply names all members if this node is the coordinator, and otherwise
+// names only the coordinator. A new node also gets all checkpoints at once, because in a rolling deploy it may
+// soon be the only node left (rule Copy on join).
 func (n *Node) answerHello(p *peer, isNew bool) {
 	peers := []Peer{n.members.coordinator.Peer}
 	if n.members.isCoordinator() {
@@ -237,7 +244,8 @@ func (n *Node) answerHello(p *peer, isNew bool) {
 	}
 
 	var ended []string
-	if n.quorum.isRequired() { // memberlist on p may still report these ended nodes as alive
+	// With a quorum, tell p which nodes have ended, because memberlist on p may still report them as alive.
+	if n.quorum.isRequired() {
 		ended = n.members.ended()
 	}
 
@@ -278,9 +286,9 @@ func (n *Node) receiveFromFollower(p *peer, m Message) {
 // even during a netsplit too short to be noticed here, so the coordinator waits for p to send its claims
 // again (rule Conflict).
 //
-// isRepetition is true if the sender's previous Hello named p too. A peer that is gone then stays gone. Each
-// time-out triggers new Hellos, so a dead peer would otherwise be revived and timed out for as long as the
-// Hellos name it, and the groups could not merge.
+// isRepetition is true if the sender's previous Hello named p too. In that case, a peer that is gone is not
+// waited for again. Without this exception, a dead peer would cause a loop: its time-out triggers new Hellos,
+// the Hellos name the peer again, and the peer times out again. The groups could not merge during that loop.
 func (n *Node) recheckNamedPeer(p *peer, isRepetition bool) {
 	switch {
 	case p.presence == gone && !isRepetition:
@@ -300,7 +308,8 @@ func (n *Node) askAllForClaims() {
 }
 
 func (n *Node) askForClaims(p *peer) {
-	if !p.contact.slow { // restarting a slow peer's timer would extend its patience
+	// Give p the full time to answer, unless p is slow: restarting its timer would then extend its patience.
+	if !p.contact.slow {
 		p.contact.resetAnswerTimer(n.clock.now)
 	}
 	p.follower.expectHello()

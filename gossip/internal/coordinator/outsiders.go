@@ -5,32 +5,35 @@ import (
 	"time"
 )
 
-// maxUnknownStop caps the time to stop that is assumed for a child on a host that no node of this side has
-// met. A child may be configured with unlimited time to stop, and its id would then never be granted.
+// maxUnknownStop limits how long the coordinator waits for a child to stop on a host that no node of this side
+// has met. A child may be configured with unlimited time to stop, and without this limit its id would never be
+// granted.
 const maxUnknownStop = 5 * time.Minute
 
 // outsiders decides how long a coordinator with a quorum must wait before it grants an id whose child may
 // still run on an outsider, a node outside the coordinator's side of a netsplit.
 //
-// An outsider keeps its leases only while a quorum of hosts answers its pings, and any two quorums share a
-// host. So its leases lapse at most one time-out after its last contact with any node of this side. The
-// coordinator's own last contact is not enough: on a flapping link, a follower may have answered seconds
-// later (rule Last contact).
+// An outsider keeps its leases only while a quorum of hosts answers its pings. Any two quorums share a host,
+// so the outsider needs answers from this side. Its leases therefore lapse at most one time-out after its last
+// contact with any node of this side. It is not enough to know its last contact with the coordinator: on a
+// flapping link, a follower may have answered seconds later (rule Last contact).
 //
 // The nodes pass their contact times on to each other, so that the times survive a rolling deploy. Where a
-// time is unknown, the worst case is assumed: a peer that is gone has answered the outsiders until its own
-// last contact, and after a cold start, an absent host has had a quorum until this side reached its own
-// quorum (rule Assume the worst).
+// time is unknown, they assume the worst case (rule Assume the worst). A peer that is gone is assumed to have
+// answered the outsiders until it ended or, if it timed out, until its last contact with this node. After a
+// restart of all nodes of this side, an absent host is assumed to have had a quorum until this side reached
+// its own quorum.
 type outsiders struct {
 	timeout time.Duration // see PeerTimeout
 
 	known  []outsider    // each name appears once
-	lostAt time.Duration // the latest contact with any peer that has since ended or timed out
+	lostAt time.Duration // until when a peer that is now gone may have answered an outsider
 
-	// completeSince is the time since which no unknown node can have had a quorum. A node is unknown if it is
-	// neither a peer nor in known. While such a node may still have a quorum, the value is the constant never.
+	// completeSince is the time from which this side knows of every node that may have a quorum, as a peer or
+	// as an outsider. Before that time, a node that this side has never heard of may have run children. The
+	// value is the constant never for as long as such a node may still have a quorum.
 	completeSince time.Duration
-	sharedAt      time.Duration // when the coordinator last sent its contacts to the followers: see tryShare
+	sharedAt      time.Duration // when the coordinator last sent Message.Contacts to the followers: see tryShare
 }
 
 // outsider is a node that some node of this side has timed out, and whose process is not known to have ended.
@@ -41,8 +44,8 @@ type outsider struct {
 	hasLapsed  bool          // the coordinator has confirmed that a whole time-out has passed since contactAt
 
 	// otherGroupUntil is the time until which the outsider may have followed another coordinator, and so may
-	// have been granted leases that are not on this node's list. It is longAgo if the outsider was only in
-	// contact with this node's own followers, as a member of their group.
+	// have been granted leases that are not on this node's list. It is longAgo if all of the outsider's
+	// contacts took place while it was in the group that this node coordinates.
 	otherGroupUntil time.Duration
 }
 
@@ -63,9 +66,9 @@ func (out *outsiders) getOrAdd(name, addr string, now time.Duration) *outsider {
 	return &out.known[i]
 }
 
-// noteContact records that the outsider was in contact with this side at the given time. isOwnGroup is true
-// if the contact was within the group that this node coordinates. Such a contact extends the outsider's
-// leases, but cannot have brought it a lease that this node does not know of.
+// noteContact records that the outsider was in contact with this side at the given time. isOwnGroup is true if
+// the outsider was then in the group that this node coordinates. Such a contact extends the outsider's leases,
+// but the outsider cannot have received a lease that this node does not know of.
 func (o *outsider) noteContact(at time.Duration, isOwnGroup bool) {
 	if at <= o.contactAt {
 		return
@@ -81,12 +84,12 @@ func (out *outsiders) add(p *peer, contactAt time.Duration, wasFollower bool, no
 	out.getOrAdd(p.Name, p.Addr, now).noteContact(max(contactAt, out.lostAt), wasFollower)
 }
 
-// noteLost handles a peer that has ended or timed out, and so can no longer report its contacts. The peer is
-// assumed to have answered the outsiders until contactAt.
+// noteLost handles a peer that has ended or timed out, and so can no longer report when it last answered an
+// outsider's ping. The peer is assumed to have answered the outsiders until contactAt.
 //
-// That extends the wait for a known outsider only if the peer had arrived before the outsider was recorded,
-// or was the last node of its host. Otherwise a series of short-lived processes would postpone the take-over
-// forever.
+// For an outsider that is already recorded, this assumption applies only if the peer arrived before the
+// outsider was recorded, or was the last node of its host. Without this restriction, a series of short-lived
+// processes would postpone the take-over of the outsider's ids forever.
 func (out *outsiders) noteLost(p *peer, contactAt time.Duration, wasLastOfHost bool) {
 	out.lostAt = max(out.lostAt, contactAt)
 	for i := range out.known {
@@ -96,11 +99,12 @@ func (out *outsiders) noteLost(p *peer, contactAt time.Duration, wasLastOfHost b
 	}
 }
 
-// noteSlow handles a slow peer that has not reported its contacts. The peer is assumed to have answered the
-// outsiders until contactAt.
+// noteSlow handles a slow peer, which cannot report when it last answered an outsider's ping. The peer is
+// assumed to have answered the outsiders until contactAt.
 //
-// Behind a proxy, a peer that is cut off from this node looks slow, and may still be answering the outsiders.
-// Grants therefore wait until this node reaches a quorum without that peer.
+// A peer behind a proxy also looks slow when it is only cut off from this node, and it may then still be
+// answering the outsiders. The assumption delays grants until that peer no longer counts towards this node's
+// quorum, so that they proceed only if this node has a quorum without the peer.
 func (out *outsiders) noteSlow(contactAt time.Duration) {
 	for i := range out.known {
 		if o := &out.known[i]; !o.hasLapsed {
@@ -109,25 +113,27 @@ func (out *outsiders) noteSlow(contactAt time.Duration) {
 	}
 }
 
-// confirmLapses sets hasLapsed for each outsider whose last contact is at least one time-out ago. Call it
-// only on a coordinator that reaches its quorum, and only when the contacts are current: each follower must
-// have sent a Hello after lastLapse, or have been passed to noteSlow.
+// confirmLapses marks an outsider's leases as lapsed if no node of this side has heard from the outsider for a
+// whole time-out. Call it only on a coordinator that reaches its quorum, and only after every follower has
+// reported in a new Hello when it last heard from the outsiders (see Node.refreshContacts). For a slow
+// follower, a call of noteSlow replaces that report.
 func (out *outsiders) confirmLapses(now time.Duration) {
 	for i, o := range out.known {
 		out.known[i].hasLapsed = o.contactAt+out.timeout <= now
 	}
 }
 
-// adoptLapses copies the results of the coordinator's confirmLapses from its report r. An outsider that the
-// report does not name counts as not lapsed, because it may still be one of the coordinator's followers.
+// adoptLapses runs on a follower. It copies from the coordinator's report r which outsiders' leases have
+// lapsed. If the report omits an outsider, its leases count as still valid, because that node may still be
+// following the coordinator.
 func (out *outsiders) adoptLapses(r *Contacts) {
 	for i, o := range out.known {
 		out.known[i].hasLapsed = r.find(o.name).HasLapsed
 	}
 }
 
-// haveAllLapsed reports whether the leases of all outsiders have lapsed, including any outsiders that this
-// node has never heard of.
+// haveAllLapsed reports whether the leases of all outsiders have lapsed, including the leases of any node that
+// this side has never heard of.
 func (out *outsiders) haveAllLapsed(now time.Duration) bool {
 	return out.completeSince <= now-out.timeout && !slices.ContainsFunc(out.known, func(o outsider) bool { return !o.hasLapsed })
 }
@@ -148,16 +154,18 @@ func (out *outsiders) noteEnded(name string) (wasKnown bool) {
 // knowledge.
 func (out *outsiders) noteCutOff() { out.completeSince = never }
 
-// noteComplete records that no unknown node can have had a quorum since the given time.
+// noteComplete records that, from the given time on, this side knows of every node that may have a quorum: see
+// completeSince.
 func (out *outsiders) noteComplete(since time.Duration) {
 	if since < out.completeSince {
 		out.completeSince, out.sharedAt = since, longAgo
 	}
 }
 
-// tryShare reports whether the coordinator should send its contacts to the followers now, and if so records
-// the time. They are sent whenever completeSince has moved to an earlier time. They are also repeated once
-// per time-out, for followers that have reset their own completeSince after being cut off.
+// tryShare reports whether the coordinator should send Message.Contacts to the followers now, and if so
+// records the time. The report is due whenever noteComplete has changed completeSince. It is also repeated
+// once per time-out, because a follower that was cut off has reset its own completeSince and needs the value
+// again.
 func (out *outsiders) tryShare(now time.Duration) bool {
 	if now-out.sharedAt < out.timeout {
 		return false
@@ -182,8 +190,9 @@ func (out *outsiders) report(clk clock) *Contacts {
 	return r
 }
 
-// mergeReport merges another node's report of its last contacts. isOwnGroup is true if the sender has been a
-// follower of this node.
+// mergeReport merges another node's report of when it last heard from each node. A reported node becomes an
+// outsider, unless it is a member or is known to have ended. isOwnGroup is true if the sender is in the group
+// that this node coordinates.
 func (out *outsiders) mergeReport(r *Contacts, isOwnGroup bool, m *members, q *quorum, clk clock) {
 	for _, c := range r.Nodes {
 		if !m.accountsFor(c.Name, c.Addr) {
@@ -191,14 +200,15 @@ func (out *outsiders) mergeReport(r *Contacts, isOwnGroup bool, m *members, q *q
 		}
 	}
 
-	// Do not trust CompleteSince while too few hosts are present for a quorum: the sender may simply not have
-	// noticed the netsplit yet.
+	// CompleteSince says that the sender knows of every node that may have a quorum. Ignore it while too few
+	// hosts are present for a quorum, because the sender may simply not have noticed the netsplit yet.
 	if r.CompleteSince != 0 && q.isPossibleAmong(m) {
 		out.noteComplete(clk.toLocal(r.CompleteSince))
 	}
 }
 
-// receiveFromCoordinator applies the results of the coordinator's Node.confirmContacts, if msg carries any.
+// receiveFromCoordinator runs on a follower, and applies what a message from the coordinator says about the
+// outsiders: see Node.confirmContacts.
 func (out *outsiders) receiveFromCoordinator(msg Message, m *members, q *quorum, clk clock) {
 	switch {
 	case msg.Contacts != nil:
@@ -206,13 +216,15 @@ func (out *outsiders) receiveFromCoordinator(msg Message, m *members, q *quorum,
 		out.adoptLapses(msg.Contacts)
 	case msg.Group != "" && q.isPossibleAmong(m):
 		// A coordinator of release 0.5 does not send Contacts. But it announces its group only once it knows
-		// the claims of all nodes, so treat the announcement as the confirmation.
+		// the claims of all nodes, so take the announcement to mean that this side knows of every node from
+		// now on.
 		out.noteComplete(clk.now)
 	}
 }
 
-// lastLapse returns the most recent time, not after now, at which the leases of some outsider should have
-// lapsed. Only a Hello sent after that time proves that its sender has not extended those leases.
+// lastLapse returns the latest time, up to now, at which an outsider's leases lapsed according to its recorded
+// last contact. It returns longAgo if there is no such time. The recorded contact may be out of date, because
+// a follower may have answered a later ping. Only a Hello sent after the returned time shows whether it did.
 func (out *outsiders) lastLapse(now time.Duration) time.Duration {
 	last := longAgo
 	for _, o := range out.known {
@@ -233,14 +245,15 @@ type vacancy struct {
 // stoppedBy returns the time by which every outsider that may hold a free id must have stopped its child.
 // Call it only while this node reaches its quorum.
 func (out *outsiders) stoppedBy(v vacancy, now time.Duration) time.Duration {
-	// mayBeUnrecorded reports whether another coordinator, active until the given time, may have granted the
-	// id without the record of that grant reaching this node. That is ruled out if a lease of the id is known
-	// to have ended later.
+	// mayBeUnrecorded reports whether the id may have a lease that is missing from this node's record. Another
+	// coordinator, which was active until the given time, may have granted such a lease. That is ruled out if
+	// a lease of the id is known to have ended after that time.
 	mayBeUnrecorded := func(until time.Duration) bool { return until != longAgo && v.since <= until+out.margin() }
 	wait := out.timeout + out.margin()
 
-	// First wait for the nodes that this side has never heard of. completeSince can still equal never here, if
-	// Node.Wait calls before the coordinator knows all claims.
+	// First wait for the nodes that this side has never heard of. If Node.Wait calls this method before the
+	// coordinator knows all claims, completeSince may still be the constant never, so limit it to the current
+	// time.
 	stopped := longAgo
 	if complete := min(out.completeSince, now); mayBeUnrecorded(complete) {
 		stopped = complete + wait + min(v.stopWithin, maxUnknownStop)

@@ -19,11 +19,11 @@ type peer struct {
 	ended      bool          // the peer is gone because its process has ended, not because it timed out
 	left       bool          // the peer has shut down cleanly; never reset, because a restarted process gets a new name
 	arrivedAt  time.Duration // when this node first learnt of the peer, or when the peer last returned after being gone
-	hostDeaths int           // how often nodes of the peer's host died shortly before arrivedAt
+	hostDeaths int           // how often nodes on the peer's host died shortly before the peer arrived
 
-	// Any part may report an event to these two, but only through their methods.
+	// Any part may change these two fields, but only by calling their methods.
 	contact  contact  // the failure detector's state
-	follower follower // the coordinator's state
+	follower follower // what this node, as a coordinator, knows about the peer
 
 	// Owned by groups.
 	group string

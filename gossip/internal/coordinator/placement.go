@@ -15,7 +15,7 @@ import (
 // next returns the waiting claim that is first in line for the id, or nil.
 func (e *entry) next(clk clock) *claim { return e.best(clk, func(*claim) bool { return true }) }
 
-// nextIfFree is like next, but returns nil if the id has a holder.
+// nextIfFree is like entry.next, but returns nil if the id has a holder.
 func (e *entry) nextIfFree(clk clock) *claim {
 	if e.holder() != nil {
 		return nil
@@ -23,14 +23,16 @@ func (e *entry) nextIfFree(clk clock) *claim {
 	return e.next(clk)
 }
 
-// nextElsewhere is like next, but skips claims made by the holder's node. If to is not empty, it considers
-// only the node with that name.
-func (e *entry) nextElsewhere(holder *claim, to string, clk clock) *claim {
-	return e.best(clk, func(c *claim) bool { return c.peer != holder.peer && (to == "" || nodename.Is(c.peer.Name, to)) })
+// nextElsewhere is like entry.next, but skips claims made by the holder's node. If toNode is not empty, it
+// considers only the node with that name.
+func (e *entry) nextElsewhere(holder *claim, toNode string, clk clock) *claim {
+	return e.best(clk, func(c *claim) bool {
+		return c.peer != holder.peer && (toNode == "" || nodename.Is(c.peer.Name, toNode))
+	})
 }
 
-// best returns the waiting claim that is first in line among those that eligible accepts, or nil. It skips
-// the claims of slow peers.
+// best returns the waiting claim that is first in line, or nil. It skips the claims of slow peers, and the
+// claims for which the function eligible returns false.
 func (e *entry) best(clk clock, eligible func(*claim) bool) (best *claim) {
 	for _, c := range e.claims {
 		if c.isLease() || c.peer.contact.slow || !eligible(c) {
@@ -52,9 +54,10 @@ func (e *entry) isBefore(a, b *claim, clk clock) bool {
 	return order < 0 || order == 0 && compareAge(a, b) < 0
 }
 
-// applyHistory updates the id's claims from how its last leases ended. After a failure, the current lease is
-// put on probation (see placement.Probation), and waiting claims from the failing host rank last for a while
-// (see placement.InheritedDemotion).
+// applyHistory adjusts the placement of the id's claims if the id's last leases have failed. The current lease
+// is put on probation, during which load balancing counts it separately from healthy leases (see
+// placement.Probation). Waiting claims from a host on which the id has failed rank last for a while (see
+// placement.InheritedDemotion).
 func (e *entry) applyHistory(h *history, clk clock) {
 	if !slices.ContainsFunc(e.claims, func(c *claim) bool { return c.Placement != highlander.Placement{} }) {
 		return
@@ -71,7 +74,7 @@ func (e *entry) applyHistory(h *history, clk clock) {
 }
 
 // setProbation puts a lease on probation until the given cluster time, or ends its probation if that time has
-// passed.
+// passed. See placement.Probation for the effect.
 func (c *claim) setProbation(until int64, clk clock) {
 	if until <= clk.cluster() {
 		until = 0

@@ -18,8 +18,8 @@ type queuedRequest struct {
 	stream Stream // the stream on which the request arrived; zero for this node's own request
 }
 
-// isStreamCurrent reports whether the sender is still connected by the stream on which the request arrived.
-// If not, the request needs no reply, because the sender repeats it on its next stream.
+// isStreamCurrent reports whether the stream on which the request arrived is still the sender's open stream.
+// If it is not, the request needs no reply, because the sender repeats it on its next stream.
 func (r queuedRequest) isStreamCurrent() bool { return r.stream == r.from.follower.stream }
 
 func (q *requestQueue) isEmpty() bool { return len(q.requests) == 0 }
@@ -42,16 +42,17 @@ func (q *requestQueue) removeAll(from *peer) {
 	q.requests = slices.DeleteFunc(q.requests, func(r queuedRequest) bool { return r.from == from })
 }
 
-// drain calls serve for each request whose sender holds the lease, and removes the request. It drops obsolete
-// requests, and keeps a request queued while a holder of its id has yet to resend its claims. serve must not
-// change the queue.
+// drain calls serve for each request whose sender holds the lease, and removes the request from the queue. It
+// drops obsolete requests without serving them. A request stays queued while the coordinator is waiting for
+// the id's holder to resend its claims. serve must not change the queue.
 func (q *requestQueue) drain(l *list, serve func(r queuedRequest, holder *claim)) {
 	q.requests = slices.DeleteFunc(q.requests, func(r queuedRequest) (done bool) {
 		switch c := r.from.claims[r.Claim]; {
 		case c == nil || !c.isLease():
 			// The lease has ended, so drop the request.
 		case !r.isStreamCurrent() || r.Token < c.Token:
-			// Drop the request. The holder repeats it on its new stream, or with its new token.
+			// The request arrived on an earlier stream, or carries an earlier token. Drop it, because the
+			// holder repeats it on its new stream or with its new token.
 		case l.entry(c.ID).awaitsHolderClaims():
 			return false
 		default:

@@ -6,23 +6,23 @@ import (
 )
 
 // quorum decides whether this node reaches enough hosts to keep its leases (rule Lapse). There are no votes:
-// each node pings the other hosts, and counts the answers for itself. When a node is cut off, the timeline
-// is:
+// each node pings the other hosts, and counts the answers for itself. When a node is cut off, the following
+// happens, counted from its last ping that a quorum has answered:
 //
-//	last ping       + timeout              + StopWithin          + margin
-//	that a quorum   the leases lapse:      they expire:          the other side
-//	has answered    the children are       the children          grants the ids
-//	                told to stop           must have stopped
+//  1. After the time-out, its leases lapse, and its children are told to stop.
+//  2. After a further Claim.StopWithin, the leases expire, and the children must have stopped.
+//  3. After a further safety margin, the other side of the netsplit grants the ids.
 //
-// outsiders.stoppedBy computes the other side's wait.
+// On the other side, outsiders.stoppedBy computes the time of the last step.
 type quorum struct {
 	size    int           // Peer.Quorum of this node
 	timeout time.Duration // see PeerTimeout
 
 	reached int // how many hosts this node reached at the last count, including its own
 
-	// A period is a stretch of time during which this node reaches its quorum without a gap. Leases last only
-	// as long as the period. until is when the latest period ends unless it is extended, and never decreases.
+	// A period is a stretch of time during which this node reaches its quorum without a gap. The node's leases
+	// lapse when the period ends. The field until is the end of the latest period; new answers postpone it,
+	// and it never moves back.
 	until    time.Duration
 	inPeriod bool // a period has begun, and endPeriod has not ended it yet
 }
@@ -38,16 +38,17 @@ func (q *quorum) isReached() bool { return !q.isRequired() || q.reached >= q.siz
 // isPossibleAmong reports whether the members span enough hosts for a quorum, whether or not they answer.
 func (q *quorum) isPossibleAmong(m *members) bool { return len(m.hosts()) >= q.size }
 
-// hasAllHosts reports whether all hosts of the cluster are present. The size of the cluster is not
-// configured, so a quorum of N is taken to mean 2N-1 hosts, the most of which N is a majority.
+// hasAllHosts reports whether all hosts of the cluster are present. The size of the cluster is not configured.
+// So for a quorum of N, the cluster is assumed to have 2N-1 hosts, the largest size at which N is a majority.
 func (q *quorum) hasAllHosts(m *members) bool { return len(m.hosts()) >= 2*q.size-1 }
 
 // sustainsLeases reports whether this node's leases may continue: either no quorum is configured, or a
 // quorum has answered within the last time-out.
 func (q *quorum) sustainsLeases() bool { return !q.isRequired() || q.inPeriod }
 
-// endPeriod ends the current period if its time is up, and reports whether it did. Call it before count: a
-// node that was frozen may reach its quorum again on waking, but its leases must lapse anyway.
+// endPeriod ends the current period if its time is up, and reports whether it did. Call it before
+// quorum.count, which would extend the period. A node that was frozen may reach its quorum again on waking,
+// but its leases must lapse anyway.
 func (q *quorum) endPeriod(now time.Duration) bool {
 	if !q.inPeriod || now < q.until {
 		return false
@@ -57,7 +58,8 @@ func (q *quorum) endPeriod(now time.Duration) bool {
 }
 
 // count counts the hosts that have answered a ping or check sent within the last time-out (rule Reach). If
-// they form a quorum, it begins or extends the period. Call it only if isRequired is true.
+// they form a quorum, it begins or extends the period during which this node may keep its leases. Call it only
+// if isRequired is true.
 func (q *quorum) count(m *members, now time.Duration) {
 	var reachedAt []time.Duration
 	for _, host := range m.hosts() {
@@ -79,9 +81,9 @@ func (q *quorum) count(m *members, now time.Duration) {
 // must be on two hosts, so that it survives the loss of either. With a quorum it must be on a quorum of
 // hosts, so that every side that reaches a quorum includes a copy (rule Enough copies).
 //
-// A host counts only when all its nodes, except slow nodes, have stored the save, because any single node may
-// be a short-lived process whose copy disappears with it (rule Host copy). A host without a state folder
-// counts only if too few hosts have a folder.
+// A host counts as a copy only when all its nodes, except slow nodes, have stored the save. Any single node
+// may be a short-lived process whose copy disappears with it (rule Host copy). Hosts with a state folder come
+// first: a host without a folder counts only if too few hosts have a folder.
 func (q *quorum) areEnoughCopies(storedBy []*peer, m *members) bool {
 	has := func(p *peer) bool { return slices.Contains(storedBy, p) }
 	canStore := func(p *peer) bool { return p == m.self || p.storesRecords() }
@@ -106,8 +108,9 @@ func (q *quorum) areEnoughCopies(storedBy []*peer, m *members) bool {
 		}
 	}
 
-	// Do not wait for more hosts than can store the save. Without a quorum, this host may be the only host.
-	// With a quorum, nodes of release 0.1 count towards it but do not store records.
+	// Do not wait for more hosts than are able to store the save. Too few are able in two cases. If no quorum
+	// is configured, this host may be the only host. With a quorum, nodes of release 0.1 count towards the
+	// quorum but do not store records.
 	needed := max(2, q.size)
 	storesNothing := func(p *peer) bool { return p.presence != gone && p.follower.generation == basic }
 	if !q.isRequired() || q.isReached() && slices.ContainsFunc(m.peers, storesNothing) {

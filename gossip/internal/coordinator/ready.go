@@ -10,13 +10,13 @@ type Ready struct {
 	Slow    []Peer   // nodes that have just become slow: their machines accept connections, but they do not answer
 	Granted []Claim  // this node's leases that are new or have received a new token
 	Lost    []Claim  // leases that this node has lost to another node
-	Lapsed  []Claim  // leases whose children must stop because this node has lost its quorum; release them afterwards
+	Lapsed  []Claim  // leases lost with the quorum; stop each child, and then call Release
 	Moved   []Claim  // leases that this node is asked to release, so that another node gets them
 	Results []Result // the outcomes of Load and Save
-	Notes   []Note   // messages for this node's leases
+	Notes   []Note   // notes to deliver to this node's leases
 
 	Write          *Write   // what to write to the state folder, or nil
-	MissingFolders []string // the state folders that Load and Save have begun to wait for; reported once
+	MissingFolders []string // the state folders that Load and Save wait for; set only when the wait begins
 }
 
 // closeStream asks the driver to close a stream. It does nothing if s is zero.

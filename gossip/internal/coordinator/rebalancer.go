@@ -25,14 +25,15 @@ const (
 // rebalancer decides which leases the coordinator asks to move, to implement the placement options Spread and
 // PreemptAfter.
 //
-// It works in passes, which start only after something has changed or a wait has ended. A pass first scans
-// the ids that use these options, and then moves those that qualify: preemptions first, and then ids from the
-// node with the highest load. Both steps are split over several rounds of background work, so that they do
-// not delay a hand-over.
+// It works in passes. A pass starts only after something has changed, or at a time that an earlier pass has
+// scheduled, for example when a claim will have waited for PreemptAfter. A pass first scans the ids that use
+// these options. It then starts the moves: first those to a node with a higher priority, and then those that
+// relieve the node with the highest load. Both steps are split over several rounds of background work, so that
+// they do not delay a hand-over.
 type rebalancer struct {
-	watched []*entry      // the ids for the next pass; each entry with watched set is here or in unscanned
+	watched []*entry      // the ids for the next pass; an entry whose watched flag is set is here or in unscanned
 	passAt  time.Duration // when the next pass is due
-	moves   []move        // the moves in progress, whose loads add up to peer.movingLoad
+	moves   []move        // the moves in progress; peer.movingLoad sums their effect on each peer
 
 	// The state of the current pass. All three are empty between passes.
 	unscanned []*entry
@@ -44,7 +45,7 @@ type rebalancer struct {
 type move struct {
 	entry    *entry
 	won      int64 // Claim.Won, which identifies the lease
-	pins     int   // claim.pins at the time of the request
+	pins     int   // how often the holder had pinned the lease before the request
 	from, to *peer
 	load     placement.Load
 	askedAt  time.Duration
@@ -52,7 +53,8 @@ type move struct {
 
 func newRebalancer() rebalancer { return rebalancer{surplus: map[*peer][]*entry{}} }
 
-// watch includes an id in future passes if p, the placement options of a new claim for it, can cause a move.
+// watch includes an id in future passes if a new claim for the id has placement options p that can cause a
+// move.
 func (r *rebalancer) watch(e *entry, p highlander.Placement) {
 	if !e.watched && (p.Spread || p.PreemptAfter > 0) {
 		e.watched = true
@@ -60,23 +62,25 @@ func (r *rebalancer) watch(e *entry, p highlander.Placement) {
 	}
 }
 
-// noteChange schedules a pass if the changed id is watched.
+// noteChange handles a change of an id's claims. It schedules a pass if the rebalancer watches the id.
 func (r *rebalancer) noteChange(e *entry) {
 	if e.watched {
 		r.passAt = 0
 	}
 }
 
-// noteRelease passes the release of the lease c to its node's placement.FailedMoves, which counts the leases
-// that fail soon after moving to that node. Call it before the release is recorded in the history.
+// noteRelease handles the release of the lease c. If the lease has failed soon after moving to its node, the
+// failure counts against further moves to that node: see placement.FailedMoves. Call noteRelease before the
+// release is recorded in the history.
 func (r *rebalancer) noteRelease(c *claim, l *list, h *history, clk clock) {
 	end := highlander.LeaseEnd{Time: time.Unix(0, clk.cluster()), Reason: c.Condition.Reason}
 	earlier := func() []highlander.LeaseEnd { return h.ends(c.ID, l.holderOf(c.ID)) }
 	c.peer.failedMoves.NoteEnd(c.Placement, end, earlier, clk.now)
 }
 
-// step does one round's share of a pass, and returns the moves that it has started. The slice is valid until
-// the next call. The coordinator must know the claims of all nodes.
+// step continues the current pass, or starts a pass that is due, and does as much work as one round allows. It
+// returns the moves that it has started, in a slice that is valid until the next call. The coordinator must
+// know the claims of all nodes.
 func (r *rebalancer) step(l *list, nodesChangedAt time.Duration, clk clock) []move {
 	r.moves = slices.DeleteFunc(r.moves, func(m move) bool { return r.tryEndMove(m, clk.now) })
 
@@ -112,8 +116,8 @@ func (r *rebalancer) step(l *list, nodesChangedAt time.Duration, clk clock) []mo
 	return r.moves[earlier:]
 }
 
-// scan adds an id to preempted or surplus if it should move now. If it may have to move later, scan schedules
-// a pass for that time.
+// scan adds an id to r.preempted or r.surplus if the id should move now. If the id may have to move later,
+// scan schedules a pass for that time.
 func (r *rebalancer) scan(e *entry, nodesChangedAt time.Duration, clk clock) {
 	r.watched = append(r.watched, e)
 
@@ -121,7 +125,9 @@ func (r *rebalancer) scan(e *entry, nodesChangedAt time.Duration, clk clock) {
 	isOnProbation := holder != nil && holder.probationEnd != 0
 	if isOnProbation && r.isDue(clk.toLocal(holder.probationEnd), clk.now) {
 		holder.setProbation(0, clk)
-		r.passAt = 0 // the holder's load has changed, so the ids scanned earlier need another pass
+		// The end of the probation changes the load of the holder's node, so the ids scanned earlier need
+		// another pass.
+		r.passAt = 0
 	}
 
 	switch to, preempts := r.target(e, nodesChangedAt, clk); {
@@ -158,8 +164,8 @@ func (r *rebalancer) takeCandidate() *entry {
 }
 
 // target returns the waiting claim to which an id should move now, or nil. preempts is true if the reason is
-// that claim's priority rather than the load. If a claim has not waited long enough yet, target schedules a
-// pass for when it has.
+// that claim's priority rather than the load. A claim must wait for some time before it qualifies, so target
+// also schedules a pass for the end of that wait.
 func (r *rebalancer) target(e *entry, nodesChangedAt time.Duration, clk clock) (to *claim, preempts bool) {
 	holder := e.holder()
 	if holder == nil || !holder.isMovable() || e.movesTo != "" {
@@ -188,26 +194,27 @@ func (r *rebalancer) target(e *entry, nodesChangedAt time.Duration, clk clock) (
 	}), false
 }
 
-// improvesBalance reports whether the holder's node carries so much more load than the peer to that the lease
-// should move there. Recent failed moves to that peer count as extra load.
-func (r *rebalancer) improvesBalance(to *peer, holder *claim, now time.Duration) bool {
-	failed, fallsAt := to.failedMoves.Load(now)
+// improvesBalance reports whether the lease should move to the peer dest because the holder's node carries
+// much more load. Leases that have recently failed after moving to dest count as extra load on dest.
+func (r *rebalancer) improvesBalance(dest *peer, holder *claim, now time.Duration) bool {
+	failed, fallsAt := dest.failedMoves.Load(now)
 	if failed > 0 {
 		r.schedulePass(fallsAt, now)
 	}
-	return placement.IsUneven(placement.Surplus(holder.holderRank(), holder.peer.expectedLoad(), to.expectedLoad(), failed))
+	return placement.IsUneven(placement.Surplus(holder.holderRank(), holder.peer.expectedLoad(), dest.expectedLoad(), failed))
 }
 
-// isDue reports whether the time at has come. If not, it schedules a pass for that time.
-func (r *rebalancer) isDue(at, now time.Duration) bool {
-	r.schedulePass(at, now)
-	return at <= now
+// isDue reports whether the time t has come. If not, it schedules a pass for that time.
+func (r *rebalancer) isDue(t, now time.Duration) bool {
+	r.schedulePass(t, now)
+	return t <= now
 }
 
-// schedulePass makes the next pass start no later than at. It ignores a time that is not in the future.
-func (r *rebalancer) schedulePass(at, now time.Duration) {
-	if at > now {
-		r.passAt = min(r.passAt, at)
+// schedulePass makes the next pass start no later than the time t. It ignores a time that is not in the
+// future.
+func (r *rebalancer) schedulePass(t, now time.Duration) {
+	if t > now {
+		r.passAt = min(r.passAt, t)
 	}
 }
 
@@ -220,8 +227,9 @@ func (r *rebalancer) start(e *entry, to *peer, now time.Duration) {
 	e.planMove(to)
 }
 
-// tryEndMove ends a move if the lease is no longer with its old holder, the request has timed out, or the
-// holder has pinned the lease since the request. It reports whether the move has ended.
+// tryEndMove ends a move that is complete or has failed, and reports whether the move has ended. A move is
+// complete when the old lease has ended. It has failed if the request has timed out, or if the holder has
+// pinned the lease since the request.
 func (r *rebalancer) tryEndMove(m move, now time.Duration) bool {
 	holder := m.entry.holder()
 	if isUnmoved := holder != nil && holder.peer == m.from && holder.Won == m.won; isUnmoved {

@@ -9,14 +9,15 @@ import (
 	"highlander"
 )
 
-// Record is what the cluster remembers about an id apart from its claims. Every node stores a copy, and
-// copies can be merged in any order with the same result. Its slices are shared, and must not be modified.
-// State folders store it as JSON, so the names of its fields and of all nested fields must not change.
+// Record is what the cluster remembers about an id apart from its claims. Every node stores a copy, and copies
+// can be merged in any order with the same result. The slices in a Record are shared, and must not be
+// modified. State folders store a Record as JSON, so the names of its fields and of all nested fields must not
+// change.
 type Record struct {
 	ID          string
 	Last        LastLease
 	Ends        []End // how the last leases ended, newest first; at most highlander.MaxHistory
-	ForgottenAt int64 // the cluster time of the last Forget; merge drops Last and Ends up to this time
+	ForgottenAt int64 // the cluster time of the last Forget; any Last or End up to that time is discarded
 	Checkpoint  Checkpoint
 }
 
@@ -27,14 +28,15 @@ type LastLease struct {
 	Condition highlander.Condition
 	Stamp     int64 // when the coordinator recorded this version, in cluster time; the later version wins a merge
 
-	// Survived is the Time of a guessed End of this lease that proved wrong: the other side of a netsplit
-	// took the holder for dead, but the lease continued. It is zero if there was no such End.
+	// Survived overrides an End that was wrongly guessed for this lease: the other side of a netsplit took the
+	// holder for dead, but the lease continued. It is the Time of that End, or zero if there was no such End.
 	Survived int64
 
 	StopWithin time.Duration // Claim.StopWithin; zero if a node of release 0.3 or earlier has relayed the record
 }
 
-// End records the end of a lease, which is identified by Node and by Won, the cluster time at which it began.
+// End records the end of a lease. The fields Node and Won identify the lease; Won is the cluster time at which
+// the lease began.
 type End struct {
 	Node    string
 	Won     int64
@@ -42,10 +44,10 @@ type End struct {
 	Reason  highlander.Reason
 	Guessed bool // the coordinator inferred the end; the holder did not report it
 
-	OverlapSince int64 // from this time until Time, another node held the id too; zero if none did
+	OverlapSince int64 // another node also held the id from this time until the end; zero if no node did
 
-	// Token is the token of a lease that was released. It is zero for any other end, and if a node of release
-	// 0.5 or earlier has relayed the record.
+	// Token is the lease's token if the holder released the lease, and otherwise zero. It is also zero if a
+	// node of release 0.5 or earlier has relayed the record.
 	Token uint64 `json:",omitempty"`
 }
 
@@ -67,9 +69,9 @@ func (l LastLease) compare(other LastLease) int {
 
 func (e End) isOf(node string, won int64) bool { return e.Node == node && e.Won == won }
 
-// supersedes reports whether e should replace other, which describes the end of the same lease. A reported
-// end wins over a guessed end, and then the later end wins. The remaining comparisons only make all nodes
-// choose alike.
+// supersedes reports whether e should replace other, which describes the end of the same lease. An end that
+// the holder reported wins over a guessed end. Otherwise the later end wins. The remaining comparisons only
+// break ties, so that all nodes choose the same end.
 func (e End) supersedes(other End) bool {
 	if e.Guessed != other.Guessed {
 		return other.Guessed
@@ -143,9 +145,9 @@ func (r Record) changedAt() int64 {
 // weight is the cost of sending the record, in units of about 256 bytes.
 func (r Record) weight() int { return 1 + len(r.Checkpoint.Data)/256 }
 
-// isUnreleasedBy reports whether the record shows a lease of the named node whose end that node has not
-// reported. Earlier leases count too, because a frozen holder can wake up still holding a lease that others
-// have replaced.
+// isUnreleasedBy reports whether the named node may still believe that it holds the id. That is the case if
+// the record shows its lease as running, or with an end that was only guessed. Earlier leases count too,
+// because a frozen holder can wake up after other nodes have taken over its id.
 func (r Record) isUnreleasedBy(node string) bool {
 	isGuessed := func(e End) bool { return e.Node == node && e.Guessed }
 	isOfLast := func(e End) bool { return e.isOf(node, r.Last.Won) }

@@ -10,7 +10,7 @@ import (
 // ownRequests tracks the loads and saves of this node's leases. A request stays pending until its Result is
 // reported, and is resent whenever the stream, the coordinator or the lease's token changes.
 type ownRequests struct {
-	byClaim map[uint64]*leaseRequests // by claim number; only leases that have made a request and have not ended
+	byClaim map[uint64]*leaseRequests // by claim number; added at a lease's first request, deleted at its end
 	lastSeq uint64                    // the Seq of the newest request
 }
 
@@ -20,8 +20,8 @@ type leaseRequests struct {
 	latest  [hooks.NumSlots]ownCheckpoint
 }
 
-// ownCheckpoint is the data that a lease last saved in a slot or, if it has not saved yet, first loaded from
-// it. The lease saves this data again when it gets a new token.
+// ownCheckpoint is the data that a lease last saved in a slot. If the lease has not saved yet, it is the data
+// that the lease first loaded. The lease saves this data again when it gets a new token.
 type ownCheckpoint struct {
 	seq  uint64 // the Seq of that save or load; zero if the lease has not used the slot
 	data []byte

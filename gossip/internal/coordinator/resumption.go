@@ -9,23 +9,26 @@ import (
 	"highlander/internal/base/nodename"
 )
 
-// FolderWait is how long, after a node's start, Load and Save wait for the other state folders that the
-// node's own folder lists.
+// FolderWait is how long Load and Save wait for the state folders of other nodes after a node's start. The
+// node's own folder lists the folders to wait for: see resumption.
 const FolderWait = 30 * time.Second
 
 // resumption decides when a restarted cluster may resume serving loads and saves.
 //
-// After a restart of all nodes, the first node to return may have an outdated state folder. A save based on
-// its outdated checkpoint would overwrite newer checkpoints, because the new lease has a higher token. So
-// each folder lists the folders of the other members, and Load and Save wait for those to return
-// (rule Folder wait). The folder of the node that stopped last lists no others, so its return ends the wait
-// (rule Last to stop). A quorum of up-to-date folders ends the wait too (rule Folder quorum).
+// After a restart of all nodes, the first node to start may have an outdated state folder. A save based on its
+// outdated checkpoint would overwrite newer checkpoints, because the new lease has a higher token. So each
+// folder lists the folders of the other members, and Load and Save wait until those folders are back
+// (rule Folder wait). A folder is back when a node that uses it is present.
+//
+// The wait ends early if the folder of the node that stopped last is back. That folder lists no other folders
+// (rule Last to stop). The wait also ends early if a quorum of up-to-date folders is back
+// (rule Folder quorum).
 type resumption struct {
 	awaited  map[string]awaitedFolder // by folder ID; empty once done is true
 	reported bool                     // Ready.MissingFolders has reported the wait
 
-	// done is true once this node has begun to serve requests, or has received the checkpoints of a node that
-	// has. It is never reset.
+	// done is true once this node has resumed: it has begun to serve loads and saves, or has received the
+	// checkpoints of a node that has resumed. It is never reset.
 	done bool
 }
 
@@ -49,9 +52,9 @@ func (r *resumption) await(ref FolderRef, now time.Duration) {
 	r.awaited[ref.ID] = a
 }
 
-// receive makes this node wait for the folders that the sender of m waits for. If the sender has already
-// resumed, this node stops waiting, but only after the sender has uploaded its checkpoints, because the
-// sender could die before the upload is complete.
+// receive makes this node wait for the folders that the sender of m waits for. If the sender already serves
+// loads and saves, this node stops waiting instead. But it does so only after the sender has uploaded its
+// checkpoints, because the sender could die before the upload is complete.
 func (r *resumption) receive(m Message, senderUploaded bool, now time.Duration) {
 	if m.Resumed && senderUploaded {
 		r.finish()
@@ -61,8 +64,9 @@ func (r *resumption) receive(m Message, senderUploaded bool, now time.Duration) 
 	}
 }
 
-// tryFinish ends the wait if no folder is missing, and returns whether it did. report is true on the first
-// call that finds a folder missing. Call it only after all members have uploaded their checkpoints.
+// tryFinish ends the wait for state folders if no folder is missing, and returns done as true in that case.
+// report is true on the first call that finds a folder missing, so that the caller reports the wait once. Call
+// tryFinish only after all members have uploaded their checkpoints.
 func (r *resumption) tryFinish(m *members, now time.Duration) (done, report bool) {
 	if len(r.missing(m, now)) == 0 {
 		r.finish()
@@ -78,14 +82,14 @@ func (r *resumption) finish() {
 	clear(r.awaited)
 }
 
-// isLate reports whether m comes from a node with a state folder that has not resumed yet, although this node
-// has. That folder has returned after the wait ended.
+// isLate reports whether the sender of m brings its state folder too late: this node has already stopped
+// waiting for folders, while the sender has not.
 func (r *resumption) isLate(from *peer, m Message) bool {
 	return r.done && from.Folder != "" && !m.Resumed
 }
 
-// pending drops the waits that have timed out, and returns the remaining awaited folders, whether or not they
-// have returned.
+// pending drops the waits that have timed out, and returns all other awaited folders. The result includes the
+// folders whose nodes are present again; resumption.missing leaves those out.
 func (r *resumption) pending(now time.Duration) (folders []FolderRef) {
 	maps.DeleteFunc(r.awaited, func(_ string, a awaitedFolder) bool { return now >= a.until })
 	for _, a := range r.awaited {
@@ -94,8 +98,8 @@ func (r *resumption) pending(now time.Duration) (folders []FolderRef) {
 	return sortedFolders(folders)
 }
 
-// missing returns the awaited folders that have not returned, and that may contain newer checkpoints than the
-// folders of the present nodes.
+// missing returns the folders that Load and Save must still wait for. Their nodes are absent, and they may
+// contain newer checkpoints than the folders of the present nodes.
 func (r *resumption) missing(m *members, now time.Duration) []FolderRef {
 	awaited := r.pending(now)
 	if len(awaited) == 0 {
@@ -112,8 +116,9 @@ func (r *resumption) missing(m *members, now time.Duration) []FolderRef {
 	}
 	staleBefore := syncedAt - staleAfter
 
-	// Ignore a folder that only outdated folders list. A listing folder is outdated if it was last written
-	// well before the newest mark of a present node, or before the stop of the node that stopped last.
+	// Do not wait for a folder if only outdated folders list it. ListedAt is the last write of the newest
+	// folder that lists it. Such a list is outdated if it is more than staleAfter older than the newest
+	// SyncMark of a present node, or was written before the last node of the cluster stopped.
 	awaited = slices.DeleteFunc(awaited, func(ref FolderRef) bool { return ref.ListedAt < max(staleBefore, stoppedLastAt) })
 	if hasQuorumOfFolders(m, awaited, staleBefore) {
 		return nil
@@ -121,10 +126,10 @@ func (r *resumption) missing(m *members, now time.Duration) []FolderRef {
 	return withoutFoldersOf(present, awaited)
 }
 
-// hasQuorumOfFolders reports whether the folders that have returned are sure to contain every confirmed save
-// (rule Folder quorum). Each save was stored on a quorum of hosts. So it is enough that a quorum of hosts has
-// returned with up-to-date folders, while the hosts of the other awaited folders are too few to form a
-// quorum. A host with several folders may be counted in both sets.
+// hasQuorumOfFolders reports whether the folders of the present nodes are sure to contain every confirmed save
+// (rule Folder quorum). Each save was stored on a quorum of hosts, so two conditions are enough: a quorum of
+// hosts is present with up-to-date folders, and the hosts of all other awaited folders are too few to form a
+// quorum. A host with several folders may be counted in both conditions.
 func hasQuorumOfFolders(m *members, awaited []FolderRef, staleBefore int64) bool {
 	size := m.self.Quorum
 	if size < 2 {
@@ -167,8 +172,9 @@ func (r *resumption) describeMissing(m *members, now time.Duration) (names []str
 // down cleanly, since that node has passed its checkpoints on. It includes a node that has died, until
 // forgetAfter has passed, since this node may be about to die of the same cause, such as a power failure.
 func (r *resumption) otherFolders(m *members, now time.Duration) []FolderRef {
-	// Keep the folders that are still awaited. A folder that has returned is added below under its current ID
-	// instead, because it will eventually forget the old ID.
+	// Keep the awaited folders whose nodes are still absent. The loop below adds the folders of the known
+	// nodes under their current IDs. A folder gets a new ID at each start and eventually forgets its old IDs,
+	// so the awaited ID of a known node's folder must not be kept.
 	folders := withoutFoldersOf(m.peers, r.pending(now))
 	for _, p := range m.peers {
 		if p.left {

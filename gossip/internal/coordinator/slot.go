@@ -7,9 +7,10 @@ import (
 	"highlander/internal/hooks"
 )
 
-// The checkpoint in hooks.JobSlot is stored in a separate Record, so that nodes of release 0.2, which do not
-// know slots, still store and replicate it (rule Job record). That Record contains no lease and no history,
-// so Inspect does not list it as an id, whichever release the coordinator runs.
+// An id can have a second checkpoint, in hooks.JobSlot, which records the runs of a scheduled job. It is
+// stored in a separate Record, so that nodes of release 0.2, which know only one checkpoint per Record, still
+// store and replicate it (rule Job record). That Record contains no lease and no history, so Inspect does not
+// list it as an id, whichever release the coordinator runs.
 
 // jobSuffix is appended to an id to form the Record.ID of its job checkpoint. The result cannot collide with
 // an id, because valid ids contain no control characters.
@@ -35,8 +36,9 @@ func parseRecordID(recordID string) (id string, slot hooks.Slot) {
 func checkpointRecord(id string, slot hooks.Slot, checkpoint Checkpoint) Record {
 	r := Record{ID: recordID(id, slot), Checkpoint: checkpoint}
 	if slot == hooks.JobSlot {
-		// A node of release 0.2 treats this record as an idle id, and evicts the idle ids that changed
-		// longest ago first. The maximum time makes it evict this record last.
+		// A node of release 0.2 treats this record as an id without a holder. When it has too many such ids,
+		// it evicts those with the oldest changes. ForgottenAt counts as a change, so the maximum time makes
+		// that node evict this record last.
 		r.ForgottenAt = math.MaxInt64
 	}
 	return r

@@ -21,13 +21,13 @@ type table struct {
 	log         []change        // sorted by seq
 	seq         uint64          // the sequence number of the newest change
 	evictAt     int             // the number of rows at which evict next scans the table
-	unwritten   *idQueue        // the records changed since they were last put into a Write; nil without a state folder
+	unwritten   *idQueue        // the changed records that no Write has taken yet; nil without a state folder
 }
 
 type row struct {
 	Record
 	seq  uint64 // the sequence number of the row's last change; zero once the row is evicted
-	from Stream // the stream that delivered this version, on which it need not be sent back; or zero
+	from Stream // the stream that delivered this version, or zero; the row is not sent back on it
 }
 
 type change struct {
@@ -55,8 +55,8 @@ func (t *table) get(id string) Record {
 	return Record{ID: id}
 }
 
-// topToken returns the highest token recorded for an id, in its checkpoints or in the ends of its released
-// leases. It returns zero if there is none.
+// topToken returns the highest token that an id's records contain, either in a checkpoint or in the End of a
+// released lease. It returns zero if they contain no token.
 func (t *table) topToken(id string) (token uint64) {
 	for _, end := range t.get(id).Ends {
 		token = max(token, end.Token)
@@ -85,8 +85,8 @@ func (t *table) checkpointBatches(yield func([]Record) bool) {
 	}
 }
 
-// merge merges a record into the table. from is the stream on which the record arrived, or zero if this node
-// has created it.
+// merge merges a record into the table. The argument from is the stream on which the record arrived, or zero
+// if this node has created it.
 func (t *table) merge(record Record, from Stream) {
 	old := t.get(record.ID)
 	merged := old.merge(record)
@@ -111,8 +111,9 @@ func (t *table) merge(record Record, from Stream) {
 	t.unwritten.add(r.ID)
 }
 
-// mergeQuietly is like merge, for a change that the other end of stream s learns of anyway. It does not log
-// the change of an existing row, so that the change is not replicated needlessly.
+// mergeQuietly is like merge, for a change that the node at the other end of stream s already knows, or learns
+// of from another message. If the table already contains the record, the change is not added to the log, and
+// so is not replicated needlessly.
 func (t *table) mergeQuietly(record Record, s Stream) {
 	r := t.rows[record.ID]
 	if r == nil {
@@ -134,8 +135,8 @@ func (t *table) split(seq uint64) (upTo, after []change) {
 	return t.log[:i], t.log[i:]
 }
 
-// page returns up to PageSize changes after seq. next is the seq to pass for the following page, or zero if
-// this page is the last.
+// page returns up to PageSize changes after seq. The result next is the seq to pass for the following page, or
+// zero if this page is the last.
 func (t *table) page(seq uint64) (changes []change, next uint64) {
 	_, changes = t.split(seq)
 	if len(changes) <= PageSize {
@@ -144,16 +145,17 @@ func (t *table) page(seq uint64) (changes []change, next uint64) {
 	return changes[:PageSize], changes[PageSize-1].seq
 }
 
-// compact removes the changes that later changes have replaced from the log, once they make up most of it.
+// compact shrinks the log once most of it is obsolete. A change is obsolete if its record has changed again or
+// has been evicted.
 func (t *table) compact() {
 	if len(t.log) > 2*len(t.rows)+1000 {
 		t.log = slices.DeleteFunc(t.log, func(c change) bool { return !c.isCurrent() })
 	}
 }
 
-// evict drops the longest-idle ids until at most MaxIdleIDs idle ids remain. A job's checkpoint is dropped
-// together with the record of its id. evict scans the whole table, so after each scan it waits until the
-// table has grown by a tenth.
+// evict drops the longest-idle ids until at most MaxIdleIDs idle ids remain. An id is idle if no node holds it
+// or waits for it. The separate record with a job's checkpoint is dropped together with the main record of its
+// id. evict scans the whole table, so after each scan it waits until the table has grown by a tenth.
 func (t *table) evict(isClaimed func(id string) bool) {
 	if len(t.rows) < t.evictAt {
 		return

@@ -8,22 +8,23 @@ import (
 
 // upstream is the state of the stream from this node to its coordinator.
 type upstream struct {
-	stream  Stream   // zero if no stream is open, and always on the coordinator itself
+	stream  Stream   // zero if no stream is open; always zero on the coordinator
 	backlog *backlog // nil, except on an open stream right after a stall
 
 	// These describe the newest stream, even if that stream has ended.
 	dialedAt   time.Duration // when the stream was dialed; zero if the coordinator has changed since
 	answered   bool          // the coordinator has sent a message on the stream
-	generation generation    // known once the coordinator has answered the first Hello
-	servesJobs bool          // Message.ServesJobs; valid once generation is known
+	generation generation    // which features the coordinator supports; known once it has answered the first Hello
+	servesJobs bool          // the coordinator serves the checkpoints of scheduled jobs; valid once generation is known
 	uploaded   bool          // the coordinator has sent all checkpoints that this node needs
 	feed       feed
 }
 
-// backlog holds back the messages that the coordinator sent before a stall of this node ended. The
-// coordinator may have timed this node out since, for example if this node's whole machine was paused, so a
-// grant among them may be stale. The messages are applied only when a message sent after the stall, even a
-// heartbeat, arrives on the same stream (rule Stall).
+// backlog holds back the coordinator's messages after this node has stalled. A grant among them may be stale,
+// because the coordinator may have timed this node out after sending it, for example if this node's whole
+// machine was paused. The messages are applied only when a message that was sent after the stall, even a
+// heartbeat, arrives on the same stream. That message shows that the coordinator has kept the stream open
+// (rule Stall).
 type backlog struct {
 	until    int64  // the end of the stall, in cluster time
 	group    string // this node's group before the stall
@@ -78,11 +79,11 @@ func (u *upstream) messageFor(r Request) (m Message, missingFeature string) {
 	return Message{}, "checkpoints for scheduled jobs"
 }
 
-// startBacklog starts to hold back the coordinator's messages, until one arrives that was sent at or after
-// the cluster time until.
-func (u *upstream) startBacklog(until int64, group string) {
+// startBacklog starts to hold back the coordinator's messages after a stall. stallEnd is the cluster time at
+// which the stall ended, and group is this node's group before the stall.
+func (u *upstream) startBacklog(stallEnd int64, group string) {
 	if u.isOpen() && u.backlog == nil {
-		u.backlog = &backlog{until: until, group: group}
+		u.backlog = &backlog{until: stallEnd, group: group}
 	}
 }
 
