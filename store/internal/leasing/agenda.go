@@ -6,11 +6,11 @@ import "container/heap"
 // cost of an event does not grow with the total number of ids. sessionTable.relevant serves the same purpose
 // for sessions.
 type agenda struct {
-	changed   []*idState   // the marked ids, which the next Ready decides
-	deadlines deadlineHeap // the ids to decide later, ordered by agendaEntry.deadline
+	changed   []*idState   // the marked ids, which need a decision in the next call of Ready
+	deadlines deadlineHeap // the ids that need a decision later, ordered by agendaEntry.deadline
 
-	// afterRenewal lists the ids whose lease cannot begin, be released or move until the next renewal is
-	// confirmed.
+	// afterRenewal lists the ids that need a decision once this node's next renewal is confirmed. Until then,
+	// their leases cannot begin, move or be released.
 	afterRenewal []*idState
 }
 
@@ -37,7 +37,7 @@ func (a *agenda) markAll(ids idTable) {
 }
 
 // markScheduled marks all ids that have a deadline. It is called when the set of nodes changes, because a
-// deadline may be this node's turn to write, and turns depend on that set.
+// deadline may include this node's turn, which depends on the other nodes.
 func (a *agenda) markScheduled() {
 	for _, id := range a.deadlines {
 		a.mark(id)
@@ -85,8 +85,8 @@ func (a *agenda) nextDeadline() Instant {
 	return a.deadlines[0].deadline
 }
 
-// schedule sets when an id needs its next decision, replacing any earlier deadline. Never removes the
-// deadline.
+// schedule sets when an id needs its next decision, replacing any earlier deadline. If the new deadline is
+// [Never], the id is left without a deadline.
 func (a *agenda) schedule(id *idState, deadline Instant) {
 	if id.heapIndex != notScheduled {
 		heap.Remove(&a.deadlines, id.heapIndex)

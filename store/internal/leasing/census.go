@@ -5,18 +5,20 @@ package leasing
 type census struct {
 	ownNode string // Config.Name
 
-	// peers counts, for each other node, the live sessions that belong to the node or that announce a roll
-	// call waiting for it.
+	// peers maps the name of each other node to a count of live sessions. A session counts for the node that
+	// owns it. If the session announces a roll call, it also counts for the node whose answer is awaited. A
+	// node with a nonzero count is a peer.
 	peers map[string]int
 
 	// rollCalls is the number of live sessions that announce a roll call.
 	rollCalls int
 
-	// withoutRest is the number of live sessions from releases that do not implement rule Rest.
+	// withoutRest is the number of live sessions whose nodes run a version of Highlander without rule Rest.
+	// Nodes rest only while it is zero.
 	withoutRest int
 
 	// peerChanges lists the nodes that have become peers (true) or stopped being peers (false) since the last
-	// takePeerChanges. A node that has done both is omitted.
+	// takePeerChanges. A node whose two changes cancel out is omitted.
 	peerChanges map[string]bool
 }
 
@@ -26,7 +28,8 @@ func newCensus(ownNode string) census {
 
 // noteChange updates the counts when a session's value changes from before to after.
 func (c *census) noteChange(before, after sessionValue) {
-	c.count(after, +1) // add before subtracting, so that a renewal never drops its node's count to zero
+	// Add before subtracting, so that a renewal never drops its node's count to zero.
+	c.count(after, +1)
 	c.count(before, -1)
 }
 

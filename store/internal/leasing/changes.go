@@ -17,9 +17,9 @@ type Changes struct {
 	Records []Record
 
 	// The following fields are ignored unless All is true.
-	Delay      time.Duration
-	Process    string // this process's name for proofs of death, from store.DeathProver
-	TokenFloor uint64 // new tokens must exceed this value, from store.TokenFloor
+	Delay      time.Duration // the poll interval of the watch; zero if it does not poll
+	Process    string        // the name under which other nodes can prove this process dead: see store.DeathProver
+	TokenFloor uint64        // new tokens must exceed this value, from store.TokenFloor
 }
 
 // withMissing extends a snapshot with an empty record for each key that this node knows but the snapshot
@@ -48,13 +48,15 @@ func withMissing(records []Record, sessions *sessionTable, ids idTable) []Record
 }
 
 // revealLostWrites reports whether any of the records is older than the version that this node has already
-// seen, which means that the server has lost writes. In a snapshot (all is true), ids and sessions both
-// count. In a list of changes only sessions count, because an older id record may be a manual edit, which
-// rule Doubt handles.
-func revealLostWrites(records []Record, all bool, sessions *sessionTable, ids idTable) bool {
+// seen, which means that the server has lost writes. In a snapshot, it checks both ids and sessions. In a
+// list of changes it checks only sessions, because an id's record may have been reverted by hand, and rule
+// Doubt handles that case.
+func revealLostWrites(records []Record, isSnapshot bool, sessions *sessionTable, ids idTable) bool {
 	return slices.ContainsFunc(records, func(r Record) bool {
-		isNodesSession := r.isSession() && r.session.Node != "" // excludes placeholders from rule Missing, whose Beat restarts at 1
-		return (all || isNodesSession) && r.isOutdated(sessions, ids)
+		// A session without a node is a placeholder that rule Missing has stored for a deleted session. Its
+		// Beat restarts at 1, so it looks outdated even if no write was lost.
+		isNodesSession := r.isSession() && r.session.Node != ""
+		return (isSnapshot || isNodesSession) && r.isOutdated(sessions, ids)
 	})
 }
 
@@ -65,8 +67,8 @@ func (r Record) isOutdated(sessions *sessionTable, ids idTable) bool {
 		return false
 	}
 	if s := sessions.byKey[r.key]; s != nil {
-		// A Beat of zero proves nothing. The Kubernetes store keeps the Beat of a live session in an
-		// annotation, which can be lost when the session ends.
+		// Beat grows with each renewal, so a lower Beat means an older record. Ignore a Beat of zero: the
+		// Kubernetes store keeps Beat in an annotation, which can be lost when the session ends.
 		return r.session.Beat != 0 && r.session.Beat < s.Beat
 	}
 	id := ids[r.key]

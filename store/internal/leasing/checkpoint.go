@@ -19,19 +19,19 @@ import (
 // leaves the data unchanged. That changes the revision, so any delayed write of an earlier holder fails. A
 // holder that finds a higher token in the record gives up.
 //
-// A holder that finds no saved data starts from nothing and stores its token as the Origin, which later
-// writers preserve. If the data was missing only because the server had lost it, another node may still
-// remember data with a lower Origin. That node restores the data, and the holder must load again before it
-// can save.
+// A holder that finds no saved data starts from nothing, and stores its token in the record's Origin field.
+// Later holders preserve that field. If the data was missing only because the server had lost it, another
+// node may still remember the data, with a lower Origin. That node restores the data, and the holder must
+// load the checkpoint again before it can save.
 
-// errRestored fails a Save if another node has restored lost data since the holder's last Load. The Save
-// would overwrite the restored data with state that was not derived from it.
+// errRestored is the error of a Save if another node has restored lost data since the holder's last Load. The
+// Save would overwrite the restored data with state that was not derived from it.
 var errRestored = errors.New("the server had lost the checkpoint, and another node has restored it since it was loaded; load it again")
 
-// jobSuffix ends the key of the checkpoint in [hooks.JobSlot]. The key cannot collide with another id's
-// checkpoint, because idKey only ever puts a hash after a slash. Release 0.2 does not know the suffix. It
-// treats the record as the checkpoint of an id without a record, so it preserves and restores the checkpoint
-// but does not list that id.
+// jobSuffix ends the key of the checkpoint in [hooks.JobSlot]. The key cannot collide with the key of another
+// id's checkpoint, because in the result of idKey only a hash can follow the id and a slash. Release 0.2 does
+// not know the suffix and reads it as part of the id. That is harmless: such a node preserves and restores
+// the checkpoint, and does not list the supposed id, which has no record.
 const jobSuffix = "/job"
 
 // checkpointKey returns the key of a checkpoint, given the key of its id.
@@ -53,19 +53,19 @@ func parseCheckpointKey(key string) (idKey string, slot hooks.Slot) {
 }
 
 // checkpointValue is the JSON value of a checkpoint's record. Release 0.1 parses every record other than a
-// session as an idValue, so apart from "format" the two types must not share a JSON name.
+// session as an idValue, so checkpointValue and idValue must not share any JSON name except "format".
 type checkpointValue struct {
 	Writer uint64 `json:"writer"`           // the token of the lease that last wrote the record
 	Number uint64 `json:"number"`           // counts the writer's saves; 0 until its first save
-	Origin uint64 `json:"origin,omitempty"` // the token of the lease that started without data; 0 if release 0.2 held it
+	Origin uint64 `json:"origin,omitempty"` // the token of the lease that started without data; 0 if written by release 0.2
 	Data   string `json:"data,omitempty"`   // base64
 	Format int    `json:"format,omitempty"` // the version of the record format (release.Format); 0 means 1
 
 	unknown unknownFields
 }
 
-// isBlank reports whether the value contains no trace of a save: no data, and no writer other than the lease
-// that started without data.
+// isBlank reports whether the value shows that nothing was ever saved: it contains no data, and its last
+// writer is the lease that started without data.
 func (v checkpointValue) isBlank() bool { return v.Writer == v.Origin && v.Number == 0 && v.Data == "" }
 
 func (v checkpointValue) isOlderThan(other checkpointValue) bool {
@@ -80,24 +80,25 @@ func (v checkpointValue) isOlderThan(other checkpointValue) bool {
 type checkpoint struct {
 	stored
 	checkpointValue
-	newest     checkpointValue // the value that should be stored; its Writer and Number never go back
+	newest     checkpointValue // the newest value seen, which is restored if the server loses it: see observe
 	operations []*operation    // pending, in call order; only the first is in progress
 
 	loadedBy     *claim // the claim that completed the last Load
-	loadedOrigin uint64 // the Origin of the data which that Load returned
+	loadedOrigin uint64 // the Origin of the data that the last Load returned
 }
 
-// observe merges a value that the watch has reported into c.newest. The value with the later Writer and
-// Number wins. If mayRestore is true and the other value contains data with a lower Origin, that data is
-// kept, because the later writer started from nothing after the server had lost it.
+// observe merges a value that the watch has reported into c.newest. Normally the value with the higher Writer
+// and Number wins. There is one exception, if mayRestore is true: the data of the older value is kept if its
+// Origin is lower. A lower Origin means that the server had lost this data, and that the later writer started
+// from nothing.
 func (c *checkpoint) observe(v checkpointValue, mayRestore bool) {
 	older, newer := c.newest, v
 	if v.isOlderThan(c.newest) {
 		older, newer = v, c.newest
 	}
 	if mayRestore && older.Data != "" && older.Origin < newer.Origin {
-		// Combine the older data with the newer Writer and Number. Earlier holders then stay fenced out, and
-		// release 0.2, which compares only those two fields, accepts the restored record.
+		// Combine the older data with the newer Writer and Number, so that earlier holders stay fenced out.
+		// Release 0.2 compares only those two fields, so it also accepts the restored record.
 		older.Writer, older.Number = newer.Writer, newer.Number
 		newer = older
 	}
@@ -123,9 +124,9 @@ type operation struct {
 	data   string // base64
 	save   uint64 // the checkpointValue.Number assigned to this save; 0 until its first write
 
-	// mayBeStale is true if rule Ride out had extended the lease, so another holder may have saved without
-	// this node seeing it. A Load then also writes the data back unchanged. That compare-and-swap succeeds
-	// only if this node's copy is current.
+	// mayBeStale is true if rule Ride out had extended the lease when the operation started. Another holder
+	// may then have saved data that this node has not seen. To detect that, a Load writes the data back
+	// unchanged, which succeeds only if this node's copy is current.
 	mayBeStale bool
 }
 
@@ -145,8 +146,9 @@ func (c *checkpoint) abandon(number OperationID) {
 	c.operations = slices.DeleteFunc(c.operations, func(op *operation) bool { return op.number == number })
 }
 
-// complete removes the leading operations that have failed or that the watch has confirmed, and appends their
-// results to done. If operations remain, the first belongs to the current lease of the id and needs a write.
+// complete removes operations from the front of the queue as long as they have failed or are confirmed, and
+// appends their results to the given slice. If operations remain, the first of them belongs to the id's
+// current lease and needs a write.
 func (c *checkpoint) complete(done []Completion, now Instant) []Completion {
 	for len(c.operations) > 0 {
 		op := c.operations[0]
@@ -180,8 +182,8 @@ func (c *checkpoint) operationError(op *operation, now Instant) error {
 	return nil
 }
 
-// confirms reports whether op is complete: the stored record contains the token of op's lease and, if op
-// saves, its data.
+// confirms reports whether op is complete: the stored record contains the token of op's lease, and also op's
+// data if op is a Save.
 func (c *checkpoint) confirms(op *operation) bool {
 	return c.newest.Writer == op.claim.token && !c.lacksSave(op) && c.checkpointValue == c.newest
 }
@@ -191,9 +193,9 @@ func (c *checkpoint) lacksSave(op *operation) bool {
 	return (op.isSave || op.mayBeStale) && (op.save == 0 || c.newest.Number < op.save)
 }
 
-// nextValue returns the value that the first pending operation writes next. The first write stores the
-// holder's token, and for a save a second write stores the data. If the watch has reported both but the
-// server has since lost them, the result is c.newest again.
+// nextValue returns the value that the first pending operation writes next. An operation takes up to two
+// writes: the first stores the holder's token, and the second stores the data of a Save. If the server has
+// lost these writes after they were confirmed, nextValue returns c.newest in order to restore them.
 func (c *checkpoint) nextValue() checkpointValue {
 	op, value := c.operations[0], c.newest
 	switch holder := op.claim; {
@@ -224,9 +226,9 @@ func (c *checkpoint) isLost() bool {
 	return c.isOlderThan(c.newest) || c.Origin > c.newest.Origin
 }
 
-// restoreAt returns when this node should write a lost checkpoint back. Normally it waits for its turn,
-// counted from the last change of the record. It does not wait if a new holder has started from nothing and
-// is overwriting the record, because each of that holder's saves would restart the wait.
+// restoreAt returns when this node should write a lost checkpoint back. Normally the node waits for its turn,
+// counted from the last change of the record. It writes at once if a new holder has started from nothing and
+// is overwriting the record, because each save of that holder would restart the wait.
 func (c *checkpoint) restoreAt(turn time.Duration, now Instant) Instant {
 	if c.isOlderThan(c.newest) {
 		return c.changedAt.Add(turn)

@@ -21,25 +21,25 @@ type Want struct {
 }
 
 // claim is the state of one call of Acquire. It waits for the lease of an id and then holds that lease. The
-// claimTable moves it between these states.
+// claimTable changes the claim's state.
 type claim struct {
 	Want
 	number    ClaimID
 	id        *idState
 	since     Instant
-	inherited Instant // until then, the claim ranks last: see inheritDemotion
+	inherited Instant // when the claim stops ranking last for earlier failures: see inheritDemotion
 
 	// These fields are set once the claim is granted.
 	token        uint64    // the fencing token; never decreases
 	ownEnd       Instant   // the lease's fixed end; zero while renewals of the session extend it
-	began        time.Time // idValue.Since when the lease was granted
+	began        time.Time // when the lease began, as stored; used to find its entry in the history
 	probationEnd Instant
 	pinned       bool   // placement must not move the lease until Unpin
-	movedToken   uint64 // the idValue.Move that was last delivered to the child; 0 if none
+	movedToken   uint64 // identifies the last move request delivered to the child (idValue.Move); 0 if none
 	condition    highlander.Condition
 	conditionAt  Instant // when the condition last changed
 	lastMessage  message
-	saves        uint64 // the checkpointValue.Number of the lease's latest save
+	saves        uint64 // counts the lease's checkpoint saves: see checkpointValue.Number
 
 	// These fields are set once the lease is lost. A lost lease gets a fixed ownEnd and is never renewed
 	// again.
@@ -49,8 +49,8 @@ type claim struct {
 	extended     bool // rule Ride out was extending the lease when it was lost or released
 }
 
-// pin keeps placement from moving the lease. It returns false, and does not pin, if the child has already
-// been asked to move.
+// pin keeps placement from moving the lease, and reports whether it succeeded. It fails if the child has
+// already been asked to move.
 func (c *claim) pin() bool {
 	c.pinned = c.movedToken == 0
 	return c.pinned
@@ -90,8 +90,8 @@ func (c *claim) setCondition(condition highlander.Condition, now Instant) {
 	c.condition, c.conditionAt = condition, now
 }
 
-// inheritDemotion makes a waiting claim rank last for a while if the id's history shows that earlier
-// processes on this host failed with the id. The deadline is stored in the claim, because the history is
+// inheritDemotion makes a waiting claim rank last for a while if the id's history shows that the id's child
+// failed in earlier processes on this host. The claim remembers when that period ends, because the history is
 // short and newer entries push those failures out.
 func (c *claim) inheritDemotion(node string, startedAt time.Time, clock clock) {
 	if c.Placement == (highlander.Placement{}) || !c.id.History.mentionsHostOf(node) {
@@ -114,7 +114,8 @@ func (c *claim) endReason() highlander.Reason {
 		return c.condition.Reason
 	case c.disconnected:
 		return highlander.ReasonDisconnected
-	case c.stopping: // this node was frozen, or another node considered it dead and took over
+	case c.stopping:
+		// This node was frozen, or another node considered this node dead and took the id.
 		return highlander.ReasonDied
 	default:
 		return highlander.ReasonStopped

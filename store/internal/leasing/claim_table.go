@@ -12,7 +12,7 @@ import (
 //
 // Normally a lease ends when the session does. All such leases share one end time, so the cost of a renewal
 // does not depend on the number of leases. A lease gets a fixed end of its own (claim.ownEnd) when it is
-// lost, or while its record is damaged.
+// lost, or while the id's record is damaged.
 type claimTable struct {
 	node     string             // Config.Name
 	byNumber map[ClaimID]*claim // the claims for which Release has not been called yet
@@ -20,23 +20,24 @@ type claimTable struct {
 
 	sharedEnd Instant // the end of all leases without an ownEnd, as last reported in Ready.LeasesEnd
 
-	// renewing counts the leases that share sharedEnd, grouped by Want.StopWithin. It never contains a count
-	// of zero.
+	// renewing maps each value of Want.StopWithin to the number of leases that use that value and end at
+	// sharedEnd. It never contains a count of zero.
 	renewing map[time.Duration]int
 }
 
 // idClaims holds this node's claims for one id. It is embedded in idState, but belongs to the claimTable. A
-// claim is in at most one of waiting, lease and releasing, and passes through them in that order.
+// claim passes through the first three fields in order, and is in at most one of them at a time.
 type idClaims struct {
 	waiting   []*claim // in call order; the first gets the next lease
 	lease     *claim   // the claim whose child is running or stopping; nil if there is none
-	releasing []*claim // released claims whose lease the record may still show
+	releasing []*claim // claims that were released, until the id's record no longer shows their lease
 
-	// ended is this node's last lease of the id. It is kept until the record shows a higher token.
+	// The field ended describes this node's last lease of the id. It is kept until the id's record shows a
+	// higher token.
 	ended *endedLease
 
-	// lost is the last lease that was lost, or that ended during an outage. It is kept until
-	// Node.amendHistory has written its end to the id's history.
+	// The field lost describes this node's last lease of the id that was lost or that ended during an outage.
+	// It is kept until Node.amendHistory has corrected the lease's entry in the id's history.
 	lost *endedLease
 }
 
@@ -46,17 +47,17 @@ type endedLease struct {
 	token     uint64
 	at        Instant
 	lostAt    Instant   // when the lease was lost; zero if it was released normally
-	began     time.Time // idValue.Since of the lease
+	began     time.Time // when the lease began: see claim.began
 	end       highlander.LeaseEnd
 	condition highlander.Condition
 	extended  bool // rule Ride out was extending the lease when it was lost or released
 }
 
-// noteSuccessor takes the time at which another node's lease of the id began. If this lease was still riding
-// out an outage then, two children ran at once, and noteSuccessor records that overlap for the history.
-func (e *endedLease) noteSuccessor(since time.Time) {
-	if e.extended && since.Before(e.end.Time) && e.end.OverlapSince.IsZero() {
-		e.end.OverlapSince = since
+// noteSuccessor records an overlap for the history if the next lease of the id began while this lease was
+// still riding out an outage. In that case two children ran at once.
+func (e *endedLease) noteSuccessor(nextBegan time.Time) {
+	if e.extended && nextBegan.Before(e.end.Time) && e.end.OverlapSince.IsZero() {
+		e.end.OverlapSince = nextBegan
 	}
 }
 
@@ -94,7 +95,7 @@ func (t *claimTable) detach(c *claim) Lease {
 }
 
 // attach undoes detach once the id's record is restored: renewals of the session extend the lease again. The
-// lease also adopts the record's token, which a restore raises.
+// lease also adopts the record's token, because a record is restored with a higher token.
 func (t *claimTable) attach(c *claim) Lease {
 	t.setOwnEnd(c, 0)
 	c.token = max(c.token, c.id.usedToken, c.id.Token)
@@ -106,8 +107,8 @@ func (t *claimTable) attach(c *claim) Lease {
 func (t *claimTable) expire(c *claim, v *validity, now Instant) Loss {
 	t.lose(c, cmp.Or(c.ownEnd, v.end()), v, now)
 
-	// A running node gets here as soon as the child's stop is due. If it is more than maxDelay late, the
-	// process was frozen, and the history must not blame the connection to the server.
+	// Normally expire is called as soon as the child must be told to stop. If the call is more than maxDelay
+	// late, this process was frozen, so the history must not report a lost connection to the server.
 	const maxDelay = time.Second
 	c.disconnected = now.Sub(stopAt(c.ownEnd, c.StopWithin)) < maxDelay
 	return Loss{Claim: c.number, End: c.ownEnd}
@@ -140,7 +141,10 @@ func (t *claimTable) end(c *claim, v *validity, clock clock) highlander.LeaseEnd
 	id, end := c.id, highlander.LeaseEnd{Time: clock.timeOfDay(), Node: t.node, Reason: c.endReason()}
 	id.lease = nil
 	id.ended = &endedLease{token: c.token, at: clock.now, lostAt: c.lostAt, began: c.began, end: end, condition: c.condition, extended: c.extended}
-	if c.stopping || v.isServerUnreachable(clock.now) { // another node may have written a guessed end to the history
+
+	// Another node may have taken the id and written a guess about this lease's end to the history. Keep the
+	// true end, so that Node.amendHistory can correct the guess.
+	if c.stopping || v.isServerUnreachable(clock.now) {
 		id.lost = id.ended
 	}
 	return end
@@ -164,8 +168,8 @@ func (t *claimTable) isHolding() bool { return len(t.renewing) > 0 }
 // leaseEnd returns the end of a lease as it was last reported to the driver.
 func (t *claimTable) leaseEnd(c *claim) Instant { return cmp.Or(c.ownEnd, t.sharedEnd) }
 
-// firstStopAt returns the earliest time at which a child must be told to stop, if the leases that are renewed
-// with the session end at the given instant.
+// firstStopAt returns the earliest time at which a child must be told to stop. It considers the leases that
+// are renewed with the session, and assumes that they end at the given instant.
 func (t *claimTable) firstStopAt(end Instant) Instant {
 	first := Never
 	for stopWithin := range t.renewing {
@@ -174,8 +178,8 @@ func (t *claimTable) firstStopAt(end Instant) Instant {
 	return first
 }
 
-// stopAt returns when a child that needs stopWithin to stop must be told to stop, so that it returns before
-// its lease ends.
+// stopAt returns when a child must be told to stop, so that it has stopped before its lease ends. stopWithin
+// is the time that the child needs to stop.
 func stopAt(end Instant, stopWithin time.Duration) Instant {
 	return end.Add(-stopWithin - StopMargin)
 }
@@ -198,7 +202,7 @@ func (t *claimTable) countRenewing(stopWithin time.Duration, delta int) {
 	addCount(t.renewing, stopWithin, delta)
 }
 
-// isWaiting reports whether a claim waits for the id while this node does not hold a lease of it.
+// isWaiting reports whether a claim is waiting for the id and this node has no lease of the id.
 func (q *idClaims) isWaiting() bool { return len(q.waiting) > 0 && q.lease == nil }
 
 // forgetEndedBefore clears q.ended if token, which comes from the id's record, is higher than the token of

@@ -7,13 +7,12 @@ import (
 )
 
 const (
-	// heirHeadStart is how long other nodes wait before they take a free id whose heir is the better
-	// candidate.
+	// heirHeadStart is how long a node leaves a free id to the heir, if the heir is the better candidate.
 	heirHeadStart = time.Second
 
-	// rankSettleTime is how long an id's record must be unchanged before the heir trusts the ranks in it
-	// enough to preempt the holder. A node of release 0.1 drops the ranks when it rewrites the record, and
-	// the holder and heir need time to write them back.
+	// rankSettleTime is how long an id's record must be unchanged before the heir may preempt the holder. The
+	// ranks in a record that has just changed may be missing: a node of release 0.1 drops them when it
+	// rewrites the record, and the holder and heir need time to write them back.
 	rankSettleTime = time.Second
 )
 
@@ -52,9 +51,9 @@ func (c contender) rankChangesAt(id *idState) Instant {
 func (c contender) turnFor(id *idState, notBefore Instant) Instant {
 	from, turn := max(notBefore, id.changedAt), c.sessions.turn(&id.stored, c.self, id.heir, id.Token)
 
-	// A resting node counts its turn from the end of the holder's or heir's session, and not from the
-	// holder's last renewal. Its wait can be longer than the holder's renewal interval, so restarting the
-	// wait at each renewal could postpone the write forever.
+	// A node that is not resting restarts its wait at each renewal of the holder. A resting node must not,
+	// because its wait can be longer than the holder's renewal interval, so it might never write. It restarts
+	// its wait only when the id's record changes, or when the session of the holder or heir ends.
 	if c.restingCrowd.exists() {
 		wait := c.restingCrowd.turn(id.hash ^ c.self.hash ^ id.Token)
 		return max(from, endedAt(id.holder), endedAt(id.heir)).Add(turn + wait)
@@ -67,7 +66,7 @@ func (c contender) turnFor(id *idState, notBefore Instant) Instant {
 
 // create implements rule Missing. A missing record does not prove that the id is free, because the record of
 // a running lease may have been deleted. So the node first creates the record without a holder, which gives a
-// real holder the chance to restore its own record.
+// node that still holds the lease time to restore the record.
 func (c contender) create(id *idState) plan {
 	return writeAt(c.turnFor(id, id.changedAt), idValue{Token: firstToken})
 }
@@ -104,8 +103,8 @@ func (c contender) asHeir(id *idState) idValue {
 }
 
 // resign plans to remove this node as the heir of an id that it no longer waits for, so that another node can
-// become the heir. It does nothing during an operator's move: the holder is about to hand the id to this
-// node, which will then pass it on.
+// become the heir. During an operator's move this node stays the heir: the holder is about to hand it the id,
+// and this node then releases the id.
 func (c contender) resign(id *idState) plan {
 	if id.heir != c.self || id.isMovingByOperator() {
 		return waitUntil(Never)
@@ -134,8 +133,9 @@ func (c contender) takesAt(id *idState, notBefore, reconnectDeadline Instant) In
 	isSpread, followsOutage := id.waiting[0].Placement.Spread, reconnectDeadline != 0
 	at := c.turnFor(id, notBefore)
 
-	// After an outage, the last holder of a spread id takes it back without giving the heir a head start. The
-	// heir is waiting for the last holder anyway: see awaitsBetterNode.
+	// After an outage, the last holder of a spread id takes the id back without giving the heir a head start.
+	// The heir would not use the head start, because it leaves the id to the last holder: see
+	// awaitsBetterNode.
 	if takesBack := isSpread && followsOutage && id.wasLastHeldBy(c.node); !takesBack {
 		at = at.Add(c.headStart(id))
 	}
@@ -165,17 +165,19 @@ func (c contender) headStart(id *idState) time.Duration {
 	return 0
 }
 
-// awaitsBetterNode reports whether, after an outage, this node should leave a free id to its last holder or
-// its heir. It should if that node is the better candidate, because the node may just be slower to reconnect.
+// awaitsBetterNode reports whether this node should leave a free id to the id's last holder or heir after an
+// outage. That is the case if the holder or heir is a better candidate than this node, because it may just be
+// slower to reconnect.
 func (c contender) awaitsBetterNode(id *idState) bool {
 	mayReturn := func(s *session) bool { return s != nil && !s.Closed && s.Node != c.node }
 	own := c.rank(id)
 	betterHolder := mayReturn(id.holder) && id.HolderRank.Regains(own)
 	switch {
 	case id.wasLastHeldBy(c.node):
-		// This node was the last holder, so ignore any demotion for a child that failed during the outage.
-		// The other nodes cannot know of that failure, and are waiting for this node. If this node also
-		// waited for them, all waits would time out and the first node to reconnect would get all ids.
+		// This node was the last holder. It may rank last because its child failed during the outage, but
+		// ignore that here. The other nodes cannot know of the failure, so they are waiting for this node. If
+		// this node also waited for them, all waits would time out, and the first node to reconnect would get
+		// all ids.
 		own.Last, own.Failed = false, false
 	case id.holder == nil:
 		betterHolder = own.Spread

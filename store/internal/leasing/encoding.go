@@ -81,8 +81,9 @@ func Decode(stored Encoded) Record {
 	switch {
 	case !r.isDecoded:
 	case len(stored.Value) > maxReadLen:
-		// Do not salvage any field of an oversized record, because a node would write the field back. That
-		// write could exceed a limit of the server, and Redis, for example, then disconnects all subscribers.
+		// Do not keep any field of an oversized record (see salvage), because a node would write the field
+		// back. Such a write could exceed a size limit of the server. Redis, for example, then disconnects
+		// all subscribers.
 		r.unreadable = fmt.Errorf("it has more than %d bytes", maxReadLen)
 		return r
 	case r.isSession():
@@ -121,7 +122,8 @@ func fieldNames[T recordValue]() []string {
 	return names
 }
 
-// decodeObject parses text into value, and returns the JSON members whose names are not in known.
+// decodeObject parses the JSON object in text into *value. It returns the members of the object whose names
+// are not among the known names.
 func decodeObject[T recordValue](text string, value *T, known []string) (unknownFields, error) {
 	// Fast path: a record without unknown fields needs to be parsed only once.
 	strict := json.NewDecoder(strings.NewReader(text))
@@ -150,9 +152,9 @@ func decodeObject[T recordValue](text string, value *T, known []string) (unknown
 	return unknownFields(strings.ToValidUTF8(unknown.String(), "\ufffd")), nil
 }
 
-// salvage replaces the value of an unreadable record with the few fields that can still be extracted and that
-// make a node more cautious: an id's holder and token, and a session's node and TTL. It also detects a record
-// in a newer format.
+// salvage extracts a few fields from an unreadable record, and discards the rest of the value. It keeps the
+// fields that protect a lease that may still be running: an id's holder and token, and a session's node and
+// TTL. If the record has a newer format, salvage sets r.unreadable to a newerFormatError.
 func (r *Record) salvage(text string) {
 	var members map[string]json.RawMessage
 	_ = json.Unmarshal([]byte(text), &members) // if text is not a JSON object, all fields stay zero

@@ -25,8 +25,8 @@ func (f failure) parse() *highlander.Failure {
 	return parsed
 }
 
-// updated returns the failure to store after the holder has reported a condition. A condition without a
-// Failure keeps f, a Failure with a zero Time clears f, and any other Failure replaces f.
+// updated returns the failure to store after the holder has reported its child's condition. The result is f
+// if condition.Failure is nil, empty if condition.Failure has a zero Time, and otherwise condition.Failure.
 func (f failure) updated(condition highlander.Condition) failure {
 	switch {
 	case condition.Failure == nil:

@@ -11,11 +11,11 @@ import (
 
 // flaps counts how often nodes on this host died shortly before the current session began. Spreading waits
 // longer before it moves ids to a host that keeps crashing. Counting parses the histories of all ids, so it
-// is done at most once per session, when a move first depends on the result.
+// is done at most once per session, and only when spreading needs the count.
 type flaps struct {
 	host  string
 	ttl   time.Duration
-	since time.Time // when the session began
+	since time.Time // when this node's current session began
 
 	isCounted bool
 	deaths    int

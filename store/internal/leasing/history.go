@@ -11,12 +11,13 @@ import (
 	"highlander/internal/placement"
 )
 
-// An id's record includes the condition of its child and a history of how its last leases ended. Both are
-// stored as part of writes that happen anyway, or after those writes, so they never delay a hand-over. Safety
-// does not depend on them: a node of release 0.1 drops both when it rewrites the record.
+// An id's record includes the condition of its child and a history of how its last leases ended. Neither
+// delays a hand-over, because a node stores them in a write that it makes anyway, or after the hand-over.
+// Safety must not depend on them, because a node of release 0.1 drops both when it rewrites the record.
 
-// conditionDelay is how long a holder waits before it writes a change of its child's condition. A release
-// often follows such a change immediately, and would otherwise have to wait until that write is confirmed.
+// conditionDelay is how long a holder waits before it writes a change of its child's condition. The holder
+// often releases the id right after such a change. Without the delay, the release would have to wait until
+// the write of the condition is confirmed.
 const conditionDelay = 100 * time.Millisecond
 
 // history is a []highlander.LeaseEnd as JSON text, newest first. Keeping it as text avoids parsing it until
@@ -38,14 +39,15 @@ func (h history) ends() []highlander.LeaseEnd {
 	return ends
 }
 
-// mentionsHostOf reports whether the history may mention a node on the same host as node. It searches the
-// text without parsing it, so it can return false positives.
+// mentionsHostOf reports whether the history may mention any node on the host of the given node. It searches
+// the text without parsing it, so it can return false positives.
 func (h history) mentionsHostOf(node string) bool {
 	return strings.Contains(string(h), nodename.Host(node)+"#") || strings.Contains(string(h), `\`) // a JSON escape could hide the name
 }
 
-// probation returns how long the next lease of the id is on probation because earlier leases failed.
-// Spreading counts such leases separately from healthy leases: see placement.Probation.
+// probation returns how long the next lease of the id is on probation, or zero if it is not. A lease is on
+// probation if the id's child has recently failed. Spreading counts such leases separately from healthy
+// leases: see placement.Probation.
 func (h history) probation() time.Duration {
 	if !strings.Contains(string(h), string(highlander.ReasonFailed)) && !strings.Contains(string(h), string(highlander.ReasonUnhealthy)) {
 		return 0 // fast path: most ids have no failures, and parsing would delay their hand-over
@@ -53,13 +55,13 @@ func (h history) probation() time.Duration {
 	return placement.Probation(h.ends())
 }
 
-// with returns the history with end added as its newest entry.
+// with returns a copy of the history in which the given lease end is the newest entry.
 func (h history) with(end highlander.LeaseEnd) history {
 	return h.replacedBy(append([]highlander.LeaseEnd{end}, h.ends()...))
 }
 
-// amended returns the history with this node's own entry for a lease that it has lost. That entry replaces
-// the guess written by the node that took over, which could not know when or why the child stopped.
+// amended returns the history with a corrected entry for a lease that this node has lost. The node that took
+// the id over wrote the original entry, and could only guess when and why the child stopped.
 func (h history) amended(lost *endedLease) history {
 	ends := h.ends()
 	i := slices.IndexFunc(ends, func(e highlander.LeaseEnd) bool {
@@ -69,7 +71,8 @@ func (h history) amended(lost *endedLease) history {
 	case len(ends) == 0: // the server has lost the history
 		ends = append(ends, lost.end)
 	case i < 0:
-	case lost.end.Reason == highlander.ReasonDied: // keep the guessed time: a frozen node knows only when it woke
+	case lost.end.Reason == highlander.ReasonDied:
+		// Keep the guessed time. This node may have been frozen, and then knows only when it resumed.
 		ends[i].Reason = highlander.ReasonDied
 	default:
 		ends[i] = lost.end
@@ -89,15 +92,17 @@ func isLoss(end highlander.LeaseEnd) bool {
 	return end.Reason == highlander.ReasonDied || end.Reason == highlander.ReasonDisconnected
 }
 
-// amendedHistory returns the id's history, corrected with this node's entry for its lost lease (id.lost), and
-// whether that correction should be written now. It clears id.lost once the stored history needs no
-// correction, the id is forgotten, or the entry does not fit into the record.
+// amendedHistory returns the id's history with a corrected entry for the lease that this node has lost
+// (id.lost). isDue reports whether the result should be written now. amendedHistory clears id.lost if there
+// is nothing left to write: the stored history needs no correction, the id is forgotten, or the entry does
+// not fit into the record.
 func (id *idState) amendedHistory() (_ history, isDue bool) {
 	lost := id.lost
 	switch {
 	case lost == nil || id.revision == "" || id.unreadable != nil:
 		return "", false
-	case id.holder != nil && (id.Token == lost.token || id.holder.Ended): // wait: the next holder will add the entry to correct
+	case id.holder != nil && (id.Token == lost.token || id.holder.Ended):
+		// The entry that needs correcting may not exist until the next holder has taken the id, so wait.
 		return "", false
 	}
 
@@ -113,9 +118,9 @@ func (id *idState) amendedHistory() (_ history, isDue bool) {
 	return value.History, true
 }
 
-// inferredEnd returns a best guess at when and why the lease in the record ended, for a holder that is gone
-// without having released the id. The holder has not necessarily died. In a clean shutdown, a session can end
-// before its release is stored, or just as the id is handed to it.
+// inferredEnd guesses when and why the lease in the id's record ended. It is for a holder that is gone but
+// has not released the id. Such a holder has not necessarily died: during a clean shutdown, its session can
+// end before the release is stored, or just as another node hands it the id.
 func (id *idState) inferredEnd(l liveness) highlander.LeaseEnd {
 	if id.isIdle() && id.Idle.End.Node != "" {
 		return id.Idle.End

@@ -5,9 +5,8 @@ import (
 	"highlander/internal/placement"
 )
 
-// holding computes the values that this node writes to take, keep and release an id. Every token for a new
-// lease comes from its method nextToken. A holding is built for a single decision and does not change any
-// state.
+// holding computes the values that this node writes to take, keep and release an id. The token of every new
+// lease comes from holding.nextToken. A holding is built for a single decision and does not change any state.
 type holding struct {
 	clock
 	self       *session
@@ -63,7 +62,9 @@ func (h holding) keep(id *idState) plan {
 	value.Failures = c.condition.Failures
 	value.Forgotten = false
 	if value.Failure = value.Failure.updated(c.condition); value.Failure != id.Failure {
-		value = value.trimmedToFit() // trim as Encode will, or the comparison below would never find a match
+		// Trim the value as Encode will. Otherwise it would never equal the stored value, and this node would
+		// rewrite the record forever.
+		value = value.trimmedToFit()
 	}
 
 	switch {
@@ -75,8 +76,9 @@ func (h holding) keep(id *idState) plan {
 	return waitUntil(Never)
 }
 
-// markIdle plans a write that tells status that no child of the id runs on this node. During a pause, the
-// record can name this node as the holder although it may neither begin a lease nor release the id.
+// markIdle plans a write that marks this node as an idle holder, so that "highlander status" does not show a
+// running child. This is needed during a pause, when the record can name this node as the holder but this
+// node can neither begin a lease nor release the id.
 func (h holding) markIdle(id *idState, at Instant) plan {
 	if id.isIdle() {
 		return waitUntil(Never)
@@ -90,8 +92,9 @@ func (h holding) markIdle(id *idState, at Instant) plan {
 	return writeAt(at, value)
 }
 
-// released returns the value that releases an id. The new holder is the heir if toHeir is true. Otherwise it
-// is this node again if another claim is waiting here, or else nobody.
+// released returns the value that releases an id. If toHeir is true, the heir becomes the holder. Otherwise
+// this node becomes the holder again if it has another waiting claim, and if not, the id is left without a
+// holder.
 func (h holding) released(id *idState, toHeir bool) idValue {
 	value := h.vacated(id)
 	switch {
@@ -104,8 +107,8 @@ func (h holding) released(id *idState, toHeir bool) idValue {
 		value = h.heldFor(id.waiting[0])
 	}
 
-	// Add a history entry only if this node had a lease. It may instead be passing on an id that it received
-	// and no longer wants.
+	// Add a history entry only if this node had a lease. It had none if the id was handed to it after it had
+	// stopped waiting.
 	if id.showsEndedLease() {
 		value.addEnd(id.ended)
 		if value.Holder == "" {
@@ -133,6 +136,7 @@ func (h holding) heldFor(c *claim) idValue {
 // least the current Unix time in milliseconds, so that tokens keep growing even if the record was lost and no
 // node remembers the last token.
 func (h holding) nextToken(id *idState) uint64 {
-	top := max(id.topToken, h.tokenFloor, id.topWriter()) // a checkpoint's token may survive the loss of the id's record
+	// Include the tokens in the id's checkpoints, which may have survived a loss of the id's record.
+	top := max(id.topToken, h.tokenFloor, id.topWriter())
 	return max(top+1, uint64(max(0, h.timeOfDay().UnixMilli())))
 }

@@ -17,10 +17,10 @@ type idState struct {
 	heir   *session // the session that idValue.Heir names; nil for nobody
 
 	topToken         uint64 // the highest token seen; exceeds Token if the record was deleted or reverted
-	usedToken        uint64 // this node begins a lease only with a higher token; never exceeds topToken
+	usedToken        uint64 // this node's next lease needs a token above this one; never exceeds topToken
 	tokenAfterForget uint64 // the first token after the id was forgotten; 0 unless this node saw that change
 
-	pausedUntil  Instant // until then, rule Doubt keeps this node from taking or releasing the id
+	pausedUntil  Instant // when the pause of rule Doubt ends; before that, this node does not take or release the id
 	waitReported bool    // Node.reportWait has already told the driver why the id is blocked
 
 	loadTurn      time.Duration // the result of turnByLoad, cached until the record changes
@@ -33,9 +33,9 @@ type idState struct {
 	agendaEntry
 }
 
-// doubt implements rule Doubt, and is called before the value next is applied. If next shows a different
-// lease without a higher token, the record was deleted or reverted, and the real holder may still be running
-// its child. doubt then pauses the id until the given instant.
+// doubt implements rule Doubt. It must be called before a newly reported value of the id's record is applied.
+// If that value shows a different lease without a higher token, the record was deleted or reverted, and the
+// real holder may still be running its child. doubt then pauses the id until the given instant.
 func (id *idState) doubt(next *idValue, lostWrites bool, until Instant) {
 	isSameLease := next.Holder == id.Holder && next.Token == id.Token
 	if isSameLease || next.Token > id.topToken {
@@ -44,8 +44,8 @@ func (id *idState) doubt(next *idValue, lostWrites bool, until Instant) {
 	id.useToken(id.topToken)
 
 	// Two cases do not need this pause. If the server has lost writes, a roll call protects the holder and
-	// usually ends sooner. If a missing record is being recreated (rule Missing), its deletion has already
-	// paused the id.
+	// usually ends sooner. If a node is recreating a missing record (rule Missing), the id was already paused
+	// when the record was deleted.
 	if isCreated := id.revision == "" && next.Token == firstToken; !lostWrites && !isCreated {
 		id.pausedUntil = until
 	}
@@ -55,11 +55,11 @@ func (id *idState) doubt(next *idValue, lostWrites bool, until Instant) {
 // of them.
 func (id *idState) useToken(token uint64) { id.usedToken = token }
 
-// apply updates an id from its reported record, and updates the sessions that the old and the new value name.
-// synced is false while this node applies its first snapshot.
+// apply updates an id from its reported record. It also updates the sessions of the id's old and new holder
+// and heir. synced is false while this node applies its first snapshot.
 func (id *idState) apply(r Record, sessions *sessionTable, synced bool, now Instant) {
-	// Report an unreadable record only once, even if it keeps changing. A newer release may rewrite it often,
-	// which would flood the log.
+	// Report an unreadable record only once, even if it keeps changing. A newer version of Highlander may
+	// rewrite the record often, and a report of each change would flood the log.
 	staysUnreadable := id.unreadable != nil && r.unreadable != nil
 	id.waitReported = id.waitReported && staysUnreadable
 	if id.Forgotten {
@@ -121,12 +121,11 @@ func (id *idState) isMoving() bool { return id.Move == id.Token }
 // during such a move.
 func (id *idState) isMovingByOperator() bool { return id.isMoving() && id.Placed != id.Token }
 
-// isMovingByPlacement reports whether placement has requested a move. Unlike an operator's request, it waits
-// while the lease is pinned, and is withdrawn when the heir changes.
+// isMovingByPlacement reports whether placement has requested a move. Unlike an operator's move, such a move
+// is postponed while the lease is pinned, and is withdrawn when the heir changes.
 func (id *idState) isMovingByPlacement() bool { return id.isMoving() && id.Placed == id.Token }
 
-// wasBusy reports whether the holder has noted in the record that its lease was pinned when spreading
-// requested a move.
+// wasBusy reports whether the record says that the lease was pinned when spreading requested a move.
 func (id *idState) wasBusy() bool { return id.Busy == id.Token }
 
 // showsEndedLease reports whether the record still shows a lease that has ended on this node.
@@ -144,7 +143,9 @@ func (id *idState) wasLastHeldBy(ownNode string) bool {
 	if ends := id.History.ends(); len(ends) > 0 {
 		return ends[0].Node == ownNode
 	}
-	return id.ended != nil // without a history, as after a loss of the record, rely on this node's memory
+
+	// The history is empty, for example because the record was lost. Rely on what this node remembers.
+	return id.ended != nil
 }
 
 // checkpoint returns the id's checkpoint in a slot, and creates its state on first use.
@@ -166,9 +167,10 @@ func (id *idState) topWriter() (token uint64) {
 }
 
 // turnByLoad returns an extra delay before this node takes a spread id that has neither holder nor heir. The
-// delay grows with the number of nodes that hold clearly fewer spread ids (this node holds over 10 % more),
-// so those nodes go first. Nodes with similar counts are ordered by their usual turns, which differ per id
-// and so distribute a burst of new ids immediately. The result is cached until the record changes.
+// delay grows with the number of less loaded nodes, so that they go first. A node is less loaded if this node
+// holds over 10 % more spread ids than it does. Nodes with similar loads are ordered only by their usual
+// turns. Those turns differ for each id, so a burst of new ids is distributed at once. The result is cached
+// until the record changes.
 func (id *idState) turnByLoad(sessions *sessionTable, self *session) time.Duration {
 	if id.loadTurnKnown {
 		return id.loadTurn
@@ -184,8 +186,8 @@ func (id *idState) turnByLoad(sessions *sessionTable, self *session) time.Durati
 	return id.loadTurn
 }
 
-// fillIn completes a value that is about to be written to the id's record. It sets the fields that are the
-// same whichever rule produced the value.
+// fillIn completes a value that is about to be written to the id's record. It sets the fields that do not
+// depend on which rule produced the value.
 func (id *idState) fillIn(value *idValue, clock clock) {
 	value.ID = id.name
 	value.unknown = id.unknown

@@ -9,13 +9,12 @@ import (
 	"highlander/internal/hooks"
 )
 
-// firstLeaseTime is how long status hides a newly created id that has not had a holder yet. Its first lease
-// normally begins well within this time.
+// firstLeaseTime is how long "highlander status" hides a newly created id that has not had a holder yet. The
+// first lease of an id normally begins well within this time.
 const firstLeaseTime = time.Second
 
 // Inspection is a copy of a node's view of the cluster. Building a report from it is slow if there are many
-// ids, so that is a separate step, [Inspection.Report], which can run outside the goroutine that renews the
-// leases.
+// ids. That work is left to [Inspection.Report], which can run outside the goroutine that renews the leases.
 type Inspection struct {
 	members, missing []highlander.Member
 	ids              []inspectedID
@@ -24,7 +23,10 @@ type Inspection struct {
 
 // inspectedID is a highlander.IDStatus whose history, failure and checkpoint are not parsed yet.
 type inspectedID struct {
-	status     highlander.IDStatus // its History contains at most one entry, which the stored history lacks
+	// status.History is normally empty. If the latest lease has ended but is not in the stored history yet,
+	// it contains the end of that lease. The method parse appends the stored history.
+	status highlander.IDStatus
+
 	since      time.Time
 	neverHeld  bool
 	history    history
@@ -36,7 +38,7 @@ type inspectedID struct {
 // distinguish dead nodes from a server that refuses writes.
 type LastWrite struct {
 	Refusal string // the error text; empty if the write succeeded
-	Denied  bool   // this client lacks write permission, so the error says nothing about other nodes
+	Denied  bool   // this client lacks write permission; other nodes may still be able to write
 }
 
 func inspect(ids idTable, l liveness, last LastWrite) Inspection {
@@ -58,7 +60,7 @@ func inspect(ids idTable, l liveness, last LastWrite) Inspection {
 	return inspection
 }
 
-// isListed reports whether status should list the id.
+// isListed reports whether "highlander status" should list the id.
 func (id *idState) isListed(l liveness) bool {
 	switch {
 	case id.revision == "" || id.name == "":
@@ -70,7 +72,7 @@ func (id *idState) isListed(l liveness) bool {
 	}
 
 	// The id was never held. Hide it at first, because its first lease is normally about to begin. List it if
-	// that takes longer, as during the long pause after the server has lost its data.
+	// the lease is late, as during the long pause after the server has lost its data.
 	return l.timeOfDay().Sub(id.Since) > firstLeaseTime
 }
 
@@ -100,7 +102,9 @@ func (id *idState) inspect(l liveness, isRefused bool) inspectedID {
 		id.describeHolder(l, &inspected.status)
 	default:
 		end := id.inferredEnd(l)
-		if isRefused && end.Reason == highlander.ReasonDied { // the holder stopped renewing because the server refuses writes
+
+		// If the server refuses writes, that explains the missing renewals, so do not report a death.
+		if isRefused && end.Reason == highlander.ReasonDied {
 			end.Reason = highlander.ReasonDisconnected
 		}
 		inspected.status.History = []highlander.LeaseEnd{end}
@@ -128,8 +132,8 @@ func (id inspectedID) parse() highlander.IDStatus {
 		return status
 	}
 
-	// A vacant id can lack a history if a node of release 0.1 gave it up, or if a node gave it up before its
-	// first lease began. Report either case as a normal stop.
+	// A vacant id can lack a history if a node of release 0.1 gave the id up, or if any node gave it up
+	// before a lease had begun. Report either case as a normal stop.
 	if len(status.History) == 0 {
 		status.History = []highlander.LeaseEnd{{Time: id.since, Reason: highlander.ReasonStopped}}
 	}

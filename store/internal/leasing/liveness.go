@@ -9,23 +9,24 @@ import (
 )
 
 const (
-	// Status reports a node as silent once it has missed missedRenewals renewals, but normally not before
-	// minSilence has passed: see silenceLimit.
+	// "highlander status" reports a node as silent once it has missed missedRenewals renewals, but normally
+	// not before minSilence has passed: see silenceLimit.
 	missedRenewals = 3
 	minSilence     = 3 * time.Second
 
-	// maxProbeTime limits how long an inspection waits for a renewal of a session that looks silent, before
-	// it reports the session as silent.
+	// maxProbeTime limits how long an inspection waits to see whether a session that looks silent is renewed
+	// after all: see probeTimeLeft.
 	maxProbeTime = 3500 * time.Millisecond
 )
 
-// liveness estimates which nodes are alive, for status, the history and operators' requests. It is built for
-// a single query and does not change any state.
+// liveness estimates which nodes are alive, for "highlander status", for the history, and for operators'
+// requests. It is built for a single query and does not change any state.
 //
-// Expiry alone is not enough for that. Status must show a silent node before its session expires, and if all
-// nodes have died, no node is left to expire their sessions. So liveness also looks at the timestamp of a
-// session's last renewal. That compares the clocks of two hosts, so no lease ever depends on the result, and
-// an inspection first waits to see whether a renewal arrives (see probeTimeLeft).
+// It is not enough to check whether a session is marked as ended. "highlander status" must show a silent node
+// before its session expires, and if all nodes have died, no node is left to expire their sessions. So
+// liveness also compares the timestamp of a session's last renewal with this node's wall clock. The clocks of
+// two hosts can differ, so no lease ever depends on the result, and an inspection first waits to see whether
+// a renewal arrives (see probeTimeLeft).
 type liveness struct {
 	clock
 	sessions   *sessionTable
@@ -33,9 +34,9 @@ type liveness struct {
 	watchDelay time.Duration
 }
 
-// intervalOf returns the longest expected time between two renewals of s. The shorter interval that s
-// announces applies only while s holds an id, and not in the first minSilence after it became a holder, when
-// it may not have sped up yet.
+// intervalOf returns the longest expected time between two renewals of s. A session announces the shorter
+// interval at which it renews while it holds an id. intervalOf uses that interval only once s has been a
+// holder for minSilence, because a new holder may not have switched to it yet.
 func (l liveness) intervalOf(s *session) time.Duration {
 	longest := slowestRenewInterval(l.sessions.timeout(s))
 	isAnnounced := s.Interval > 0 && s.Interval <= longest.Milliseconds() // releases up to 0.3 do not announce an interval
@@ -46,8 +47,9 @@ func (l liveness) intervalOf(s *session) time.Duration {
 	return time.Duration(s.Interval) * time.Millisecond
 }
 
-// sinceRenewal returns the time since the last renewal of a stored session. It uses this node's own clock if
-// the node has seen the record change. Otherwise it also uses the timestamp in the record.
+// sinceRenewal returns the time since the last renewal of a stored session. If this node has seen the record
+// change, it measures from that change. Otherwise it also considers the timestamp in the record, because the
+// renewal may be much older than this node's watch.
 func (l liveness) sinceRenewal(s *session) time.Duration {
 	watched := l.now.Sub(s.changedAt)
 	if s.seenRenewed || s.unreadable != nil {
@@ -84,8 +86,8 @@ func (l liveness) isAlive(s *session) bool { return !isGone(s) && !l.looksDead(s
 // isRenewing reports whether a session is alive and has been renewed recently.
 func (l liveness) isRenewing(s *session) bool { return l.isAlive(s) && !l.isSilent(s) }
 
-// probeTimeLeft returns how much longer this node must watch before every session that looks silent has had
-// the time for another renewal.
+// probeTimeLeft returns how much longer this node must watch the sessions that look silent. Each such session
+// gets the time for one more renewal, up to maxProbeTime, to show that its node is alive.
 func (l liveness) probeTimeLeft() time.Duration {
 	const margin = 500 * time.Millisecond // allows for a renewal in transit
 	var wait time.Duration
@@ -99,7 +101,7 @@ func (l liveness) probeTimeLeft() time.Duration {
 }
 
 // areAllSilent reports whether live sessions exist but none has been renewed recently. Unlike isSilent, it
-// makes no allowance for rests, because even in a crowd some node renews about every second.
+// does not allow extra time for resting nodes, because a crowd as a whole still renews often.
 func (l liveness) areAllSilent() bool {
 	found := false
 	for _, s := range l.sessions.byKey {
@@ -111,9 +113,9 @@ func (l liveness) areAllSilent() bool {
 	return found
 }
 
-// reportedMembers returns the nodes that may be running a child, judging each node by its latest session. A
-// node whose session was expired, but which may still be riding out an outage, is returned in missing instead
-// of members.
+// reportedMembers returns the nodes that may be running a child, judging each node by its latest session. The
+// second result lists the nodes whose session was expired but which may still be riding out an outage. The
+// first result lists all the others.
 func (l liveness) reportedMembers() (members, missing []highlander.Member) {
 	latest := map[string]*session{}
 	for _, s := range l.sessions.byKey {
@@ -123,7 +125,8 @@ func (l liveness) reportedMembers() (members, missing []highlander.Member) {
 	}
 
 	for node, s := range latest {
-		mayHaveChild := s.Ended || s.holdsAny() // an expired session may have held ids that other nodes have since taken
+		// If the session has ended, its node may still run a child whose id another node has taken.
+		mayHaveChild := s.Ended || s.holdsAny()
 		ridesOut := mayHaveChild && !l.isRenewing(s) && s.rideOutLeft(l.clock) > 0
 		if node == "" || (!l.isAlive(s) && !ridesOut) {
 			continue
@@ -145,8 +148,9 @@ func (l liveness) reportedMembers() (members, missing []highlander.Member) {
 	return sortedByName(members), sortedByName(missing)
 }
 
-// reportedPause returns the pause for status to show: the roll call with the latest deadline among those that
-// renewing sessions announce. It returns the zero value if there is none.
+// reportedPause returns the pause that "highlander status" shows. It considers the roll calls announced by
+// sessions that are being renewed, and picks the roll call with the latest deadline. It returns the zero
+// value if there is none.
 func (l liveness) reportedPause() highlander.Pause {
 	var call rollCallValue
 	for _, s := range l.sessions.byKey {

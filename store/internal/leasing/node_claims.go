@@ -52,8 +52,8 @@ func (n *Node) Pin(number ClaimID) bool {
 		return true // the lease has ended, so it cannot move
 	}
 	if c.id.namesHolder(n.own.current) {
-		// Deliver a pending move first. Otherwise a job that pins its lease for one run after another could
-		// postpone the move forever.
+		// Deliver a pending move first. Otherwise a scheduled job whose runs follow each other without a gap
+		// could keep the lease pinned and postpone the move forever.
 		n.deliverMove(c.id)
 	}
 	return c.pin()
@@ -125,8 +125,8 @@ func (n *Node) updateLease(id *idState) Instant {
 		return n.awaitStop(id)
 	}
 
-	// The record was deleted, damaged or reverted to an older value. Until it is restored, renewals of the
-	// session do not extend the lease, which keeps the end that rule Valid last gave it.
+	// The record was deleted, damaged or reverted to an older value. Until the record is restored, the lease
+	// keeps its current end, and renewals of the session do not extend it.
 	if c.ownEnd == 0 {
 		n.ready.Updated = append(n.ready.Updated, n.claims.detach(c))
 	}
@@ -139,7 +139,7 @@ func (n *Node) updateLease(id *idState) Instant {
 
 // renewLease handles a lease whose record names this node as the holder. It lets renewals of the session
 // extend the lease, and reports any new token, message or move request to the driver. If the session is about
-// to run out, it tells the child to stop.
+// to expire, it tells the child to stop.
 func (n *Node) renewLease(id *idState) Instant {
 	c := id.lease
 	if c.ownEnd != 0 || id.Token > c.token {
@@ -156,8 +156,8 @@ func (n *Node) renewLease(id *idState) Instant {
 	return next
 }
 
-// deliverMove reports a move request in the id's record to the driver, once per request. It delays the
-// request while the next lease could not begin, because stopping the child then would leave the id without a
+// deliverMove reports a move request in the id's record to the driver, once per request. It holds the request
+// back as long as the next lease cannot begin, because stopping the child would then leave the id without a
 // running child.
 func (n *Node) deliverMove(id *idState) Instant {
 	c := id.lease
@@ -165,8 +165,11 @@ func (n *Node) deliverMove(id *idState) Instant {
 	case !c.hasMoveDue():
 	case n.now < pausedUntil:
 		return pausedUntil
-	case !isGone(id.heir) && id.heir.RollCall.Until != 0: // the heir is in a roll call, so it cannot begin a lease yet
-	case !isGone(id.heir) && id.heir.announcesRest(): // a resting heir may be dead; a live heir soon renews without a rest
+	case !isGone(id.heir) && id.heir.RollCall.Until != 0:
+		// Wait, because the heir cannot begin a lease until its roll call has ended.
+	case !isGone(id.heir) && id.heir.announcesRest():
+		// Wait, because a resting heir may have died unnoticed. If the heir is alive, it soon renews its
+		// session and stops announcing a rest.
 	case n.validity.isServerUnreachable(n.now):
 		n.agenda.awaitRenewal(id)
 	default:
@@ -177,8 +180,8 @@ func (n *Node) deliverMove(id *idState) Instant {
 }
 
 // awaitStop handles a lease whose child was told to stop. The lease normally remains until the child returns
-// and the driver calls Release. awaitStop ends it earlier only if it has run out and the record no longer
-// names this node as the holder.
+// and the driver calls Release. awaitStop ends the lease earlier only if the lease has expired and the record
+// no longer names this node as the holder.
 func (n *Node) awaitStop(id *idState) Instant {
 	if id.holder == n.own.current {
 		return Never
@@ -211,9 +214,9 @@ func (n *Node) confirmReleases(id *idState) {
 	})
 }
 
-// updateCheckpoints reports the finished Saves and Loads of an id, and queues the write that the next one
-// needs. If none is pending, it restores any checkpoint that the server has lost. It returns when to check
-// again.
+// updateCheckpoints reports the finished Saves and Loads of an id, and queues the write for the next pending
+// operation. If no operation is pending, it restores any checkpoint that the server has lost. It returns when
+// to check again.
 func (n *Node) updateCheckpoints(id *idState) Instant {
 	next := Never
 	for _, c := range id.checkpoints {

@@ -41,7 +41,8 @@ func (n *Node) Holder(id string) (highlander.Holder, bool) {
 	return highlander.Holder{}, false
 }
 
-// Holders returns the holders of all ids except the hidden, internal ids, sorted by id.
+// Holders returns the holders of all ids, sorted by id. It omits the ids that Highlander uses internally: see
+// hooks.HiddenID.
 func (n *Node) Holders() []highlander.Holder { return n.ids.holders() }
 
 // IsForgotten reports whether an operator has retired an id: see RequestForget.
@@ -54,14 +55,14 @@ func (n *Node) IsForgotten(name string) bool {
 func (n *Node) Members() []highlander.Member { return n.sessions.members() }
 
 // TakePeerChanges returns the nodes that have become peers (true) or stopped being peers (false) since the
-// last call. A peer is another node that has a live session, or whose answer a roll call is waiting for.
+// last call. A peer is another node that has a live session, or that still has to answer a roll call.
 func (n *Node) TakePeerChanges() map[string]bool { return n.sessions.census.takePeerChanges() }
 
 // HasEnded reports whether the server stores a session of the named node that is marked as ended.
 func (n *Node) HasEnded(node string) bool { return n.sessions.hasEnded(node) }
 
 // Neighbour returns the process that the driver should monitor with store.DeathProver.AwaitDeath, or "" if
-// there is none. It is this node's successor in the [ring].
+// there is none. That process is the next one after this node in the [ring].
 func (n *Node) Neighbour() string {
 	if !n.HasSession() || n.watch.process == "" {
 		return ""

@@ -10,9 +10,9 @@ import (
 )
 
 // Request is a change to an id's record that an operator asks for: a move, a message, or forgetting the id.
-// The driver calls a Request method of Node and writes the resulting Record, and repeats both until Stored is
-// true. RequestMessage and RequestForget also take the result of the previous attempt, which is the zero
-// value at first.
+// The driver gets a Request from RequestMove, RequestMessage or RequestForget, and writes its Record. It
+// repeats these two steps until Stored is true. RequestMessage and RequestForget also take the Request of the
+// previous attempt, or the zero value in the first attempt.
 type Request struct {
 	Token  uint64 // the token of the id's current lease
 	Record Record // the record to write, unless Stored is true
@@ -31,17 +31,16 @@ func (id *idState) request(value idValue) (Request, error) {
 	return Request{Token: id.Token, Record: record, Stored: value == id.idValue, replaces: id.Message}, nil
 }
 
-// RequestMove returns the request that moves an id to the node named by the argument to, or to the id's heir
-// if that argument is empty. If the id has a holder, the result's Token is set even when the error is not
-// nil.
-func (n *Node) RequestMove(name, to string) (Request, error) {
+// RequestMove returns the request that moves an id to the target node, or to the id's heir if target is
+// empty. If the id has a holder, the result's Token is set even when the error is not nil.
+func (n *Node) RequestMove(name, target string) (Request, error) {
 	id := n.ids.find(name)
 	if id == nil || isGone(id.holder) {
 		return Request{}, fmt.Errorf("move %q: %w", name, highlander.ErrNotHeld)
 	}
 
-	// Refuse a new move while no node could take over. A move that is already stored is not refused: it takes
-	// effect when the pause or outage ends.
+	// Refuse a new move while no node could take over. Accept a move that is already stored, because it will
+	// take effect when the pause or outage ends.
 	if err := n.CheckMove(); err != nil && !id.isMovingByOperator() {
 		return Request{Token: id.Token}, fmt.Errorf("move %q: %w", name, err)
 	}
@@ -49,13 +48,13 @@ func (n *Node) RequestMove(name, to string) (Request, error) {
 	value := id.idValue
 	value.Move = id.Token
 	value.Placed = 0
-	if to == "" && isGone(id.heir) {
+	if target == "" && isGone(id.heir) {
 		return Request{Token: id.Token}, fmt.Errorf("move %q: no other node waits for it", name)
 	}
-	if to != "" {
-		heir := n.sessions.latestOf(to, id.holder, n.liveness().isRenewing)
+	if target != "" {
+		heir := n.sessions.latestOf(target, id.holder, n.liveness().isRenewing)
 		if heir == nil {
-			return Request{Token: id.Token}, fmt.Errorf("move %q: there is no other node %q, or it has stopped answering", name, to)
+			return Request{Token: id.Token}, fmt.Errorf("move %q: there is no other node %q, or it has stopped answering", name, target)
 		}
 		if heir != id.heir {
 			value.setHeir(heir.key, "", placement.Rank{})
@@ -91,10 +90,10 @@ func (n *Node) RequestMessage(name, text string, nonce uint32, previous Request)
 		return Request{}, fmt.Errorf("send to %q: %w", name, highlander.ErrNotHeld)
 	}
 
-	// The record's message has changed since the previous attempt. Either this message was stored, or a
-	// concurrent sender's message was, perhaps right after this one. Count both cases as success. With a
-	// retry, two senders could keep overwriting each other, and the holder would receive both messages many
-	// times.
+	// The record's message has changed since the previous attempt. Either this sender's message was stored,
+	// or another sender's message was, possibly replacing this sender's. Count both cases as success. If
+	// senders retried instead, two of them could keep overwriting each other, and the holder would receive
+	// both messages many times.
 	if previous.isAttempt() && id.Message != previous.replaces && id.Message.Text != "" {
 		return Request{Token: id.Token, Stored: true}, nil
 	}
@@ -104,8 +103,8 @@ func (n *Node) RequestMessage(name, text string, nonce uint32, previous Request)
 	return id.request(value)
 }
 
-// RequestForget returns the request that retires an id, so that status no longer lists it. The record is not
-// deleted, because later tokens must still exceed its token.
+// RequestForget returns the request that retires an id, so that "highlander status" no longer lists it. The
+// record is kept, because any later lease of the id must still get a higher token.
 func (n *Node) RequestForget(name string, previous Request) (Request, error) {
 	id := n.ids.find(name)
 	if id == nil {

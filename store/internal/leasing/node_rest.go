@@ -5,8 +5,8 @@ import "time"
 // IsResting reports whether this node rests, which it does while the cluster is a crowd and no id names the
 // node as holder or heir. A resting node renews its session rarely (rule Rest).
 //
-// It also uses longer timeouts (rule Patience). No lease depends on its writes, and hundreds of nodes that
-// timed out and reconnected would keep a slow server overloaded.
+// A resting node also uses longer timeouts (rule Patience). No lease depends on its writes, and hundreds of
+// nodes that timed out and reconnected would keep a slow server overloaded.
 func (n *Node) IsResting() bool {
 	return n.HasSession() && n.sessions.crowd.exists() && !n.own.isNamed()
 }
@@ -24,12 +24,14 @@ func (n *Node) restingCrowd() crowd {
 // reach a restarted server first (rule Take turns). It is zero unless this node rests.
 func (n *Node) ReconnectWindow() time.Duration { return n.restingCrowd().loginWindow() }
 
-// restEndsAt returns when this node's next renewal is due, given that its stored session announces a rest.
+// restEndsAt returns when this node's next renewal is due. It is called only while the node's stored session
+// announces a rest.
 func (n *Node) restEndsAt() Instant {
 	self, crowd := n.own.current, n.sessions.crowd
 
-	// Renew at once if the rest is over or the stored hint is out of date. The hint can be out of date even
-	// though it was sent: a retry with a newer hint fails if the first attempt was stored after all.
+	// Renew at once if this node has stopped resting, or if its stored session contains an old hint. Having
+	// sent the new hint is not enough: if it was sent in the retry of a slow renewal, the original renewal
+	// may have been stored instead, with the old hint.
 	if !n.IsResting() || self.Hint != n.own.hint {
 		return n.now
 	}
@@ -42,8 +44,8 @@ func (n *Node) restEndsAt() Instant {
 	}
 
 	// Retry an unconfirmed renewal without waiting for the rest to end. Also renew if no node has renewed
-	// since the watch started: a watch works even while the server refuses writes, so only a renewal proves
-	// that an outage is over.
+	// since the watch started. Only a renewal shows that an outage is over, because a watch works even while
+	// the server refuses writes.
 	_, isUnconfirmed := n.validity.awaitsRenewal()
 	if isUnconfirmed || n.recovery.confirmedAt < n.watch.syncedAt {
 		at = min(at, n.now)
@@ -55,8 +57,8 @@ func (n *Node) restEndsAt() Instant {
 }
 
 // noteRenewalOfOther is called when the watch reports another node's renewal. A resting node rarely renews,
-// so it takes such a renewal as evidence that the server works, except while a renewal of its own is
-// unconfirmed.
+// so it takes the renewals of other nodes as evidence that the server works. It ignores them while its own
+// renewal is unconfirmed.
 func (n *Node) noteRenewalOfOther() {
 	if _, isUnconfirmed := n.validity.awaitsRenewal(); n.IsResting() && !isUnconfirmed {
 		n.recovery.noteRenewal(n.now)

@@ -4,8 +4,8 @@ package leasing
 // and the claims together, and the order of the checks is what makes the protocol safe. That is why these
 // methods, like updateLease, belong to Node and not to one of its parts.
 //
-// The rules are named as in docs/design/server-protocol.md. A method that returns an Instant returns when the
-// id needs its next decision, if no event arrives first.
+// The rules are named as in docs/design/server-protocol.md. A result of type Instant is the time at which the
+// id needs its next decision, unless an event arrives first.
 
 // decideIDs calls decide for each id that has changed or whose deadline has passed. It returns the next
 // deadline.
@@ -22,14 +22,17 @@ func (n *Node) decideIDs() Instant {
 	return min(n.claims.firstStopAt(n.validity.end()), n.agenda.nextDeadline())
 }
 
-// decide applies all rules to an id, and returns when the id needs its next decision.
+// decide applies all rules to an id, and returns the time of the id's next decision.
 func (n *Node) decide(id *idState) Instant {
 	n.confirmReleases(id)
 	if len(id.waiting) > 0 {
 		id.waiting[0].inheritDemotion(n.config.Name, n.startedAt, n.clock)
 	}
 	next := n.updateLease(id)
-	n.reportWait(id) // after updateLease, which may end the lease that a claim is queued behind
+
+	// Call reportWait after updateLease. A claim counts as blocked only once the previous lease on this node
+	// has ended, and updateLease may end that lease.
+	n.reportWait(id)
 	return min(next, n.updateRecord(id), n.amendHistory(id), n.updateCheckpoints(id))
 }
 
@@ -53,12 +56,15 @@ func (n *Node) updateRecord(id *idState) Instant {
 		return n.writeID(id, n.contender().create(id))
 	}
 
-	// The child is still stopping, and rule Release requires that it has returned.
+	// The child is still stopping. Wait, because the id may be released only after the child has returned
+	// (rule Release).
 	if id.lease != nil {
 		return Never
 	}
 	if id.holder != self && len(id.waiting) == 0 {
-		if n.closing { // no need to resign: ending the session gives up all ids in one write
+		// A closing node does not need to resign as heir of each id, because ending its session has the same
+		// effect in one write.
+		if n.closing {
 			return Never
 		}
 		return n.writeID(id, n.contender().resign(id))
@@ -66,7 +72,8 @@ func (n *Node) updateRecord(id *idState) Instant {
 
 	pausedUntil := max(n.pause.until, id.pausedUntil)
 	switch {
-	case n.now < pausedUntil: // rules Pause and Doubt: the last holder may still restore its record
+	case n.now < pausedUntil:
+		// Wait, because the last holder may still restore the id's record (rules Pause and Doubt).
 		return min(pausedUntil, n.recordPause(id))
 	case id.unreadable != nil:
 		return n.repair(id, pausedUntil)
@@ -101,9 +108,9 @@ func (n *Node) beginOrRelease(id *idState) Instant {
 		return n.release(id)
 	}
 
-	// The token is not above the floor, so write a higher token before the lease begins. This happens if the
-	// previous holder did not know the floor when it handed the id over, or if the server has lost a later
-	// token.
+	// A lease needs a token above n.tokenFloor, so write a higher token first. The token can be too low if
+	// the previous holder did not know that minimum when it handed the id over, or if the server has lost a
+	// later token.
 	if id.Token <= n.tokenFloor {
 		value := id.idValue
 		value.Token = n.holding().nextToken(id)
@@ -112,8 +119,8 @@ func (n *Node) beginOrRelease(id *idState) Instant {
 	return n.begin(id)
 }
 
-// begin implements rule Begin. It grants the lease to the first waiting claim, or waits for a renewal if too
-// little of the session is left.
+// begin implements rule Begin. It grants the lease to the first waiting claim, or waits for a renewal if the
+// lease would end too soon: see validity.mayBegin.
 func (n *Node) begin(id *idState) Instant {
 	if !n.validity.mayBegin(id.waiting[0].StopWithin, n.now) {
 		n.agenda.awaitRenewal(id)
@@ -123,9 +130,9 @@ func (n *Node) begin(id *idState) Instant {
 	return n.decide(id)
 }
 
-// release implements rule Release. It hands the id to its heir, unless the heir is unresponsive or this node
-// may regain a lease that it lost. This node never begins another lease with the old token, even if the
-// record still shows that token.
+// release implements rule Release. It hands the id to its heir, unless the heir is unresponsive, or this node
+// has lost the lease and should get the id back (see contender.regains). This node never begins another lease
+// with the old token, even if the record still shows that token.
 func (n *Node) release(id *idState) Instant {
 	id.useToken(id.topToken)
 
@@ -134,31 +141,34 @@ func (n *Node) release(id *idState) Instant {
 	return n.writeID(id, writeAt(n.now, n.holding().released(id, toHeir)))
 }
 
-// repair implements rule Unreadable. A record that cannot be parsed does not mean that the id is free,
-// because a later release may have written it for a live holder. So repair replaces the record only when no
-// node can still hold a lease under it.
+// repair implements rule Unreadable. An id whose record cannot be parsed is not necessarily free, because a
+// newer version of Highlander may have written the record for a live holder. So repair replaces the record
+// only once every lease of the id must have ended.
 func (n *Node) repair(id *idState, notBefore Instant) Instant {
 	if isNewerFormat(id.unreadable) {
 		return Never
 	}
 
-	// A holder that uses this release's record format restores its record at once, or else stops its child
-	// within a TTL. Waiting a TTL is therefore enough, with two exceptions: a live session that the damaged
-	// record still names as the holder, and a live node that uses a newer format.
+	// A holder that uses the same record format as this node either restores the record at once, or stops its
+	// child within a TTL. So the record can be replaced after a TTL, with two exceptions. Keep waiting if the
+	// damaged record still names another holder whose session has not ended, or if any live node uses a newer
+	// format.
 	if id.holder != n.own.current && !isGone(id.holder) {
 		return Never
 	}
 	if n.sessions.hasNewerFormat(n.now) {
-		return n.now.Add(n.config.TTL) // poll, because no event occurs when that node stops renewing
+		// Poll, because no event occurs when the node with the newer format stops renewing.
+		return n.now.Add(n.config.TTL)
 	}
 
 	notBefore = max(notBefore, id.changedAt.Add(n.sessions.longestTTL()))
 	return n.writeID(id, writeAt(n.contender().turnFor(id, notBefore), n.holding().vacated(id)))
 }
 
-// recordPause updates the record of an id during a long pause, so that status stays accurate: it marks this
-// node as an idle holder, or makes it the heir. It first waits for idleDelay, because most pauses are too
-// short to be worth a write.
+// recordPause updates the record of an id during a long pause, so that "highlander status" stays accurate. If
+// this node is the holder, it notes in the record that no child is running. Otherwise it becomes the heir if
+// there is none. recordPause first waits for idleDelay, because most pauses are too short to be worth a
+// write.
 func (n *Node) recordPause(id *idState) Instant {
 	at := max(id.changedAt, n.watch.startedAt).Add(idleDelay)
 	switch {
@@ -166,7 +176,8 @@ func (n *Node) recordPause(id *idState) Instant {
 		return Never
 	case id.holder == n.own.current:
 		return n.writeID(id, n.holding().markIdle(id, at))
-	case !isGone(id.holder) && isGone(id.heir): // without an heir, status would report that there is no standby
+	case !isGone(id.holder) && isGone(id.heir):
+		// Become the heir, or "highlander status" would report that the id has no standby.
 		return n.writeID(id, n.contender().becomeHeir(id, at))
 	}
 	return Never
