@@ -39,7 +39,7 @@ func (m *message) assess(sightings map[string]sighting, v View) {
 			doubled = append(doubled, problem)
 		}
 		r.Problem, r.Severity, r.ProblemSince = problem.Kind, problem.Severity, problem.Since
-		r.ProblemDetail, r.ProblemOutput = problem.Detail, problem.Output
+		r.ProblemDetail, r.ProblemOutput, r.ForgetCommand = problem.Detail, problem.Output, problem.ForgetCommand()
 	}
 
 	m.Severity, m.Headline, m.Problems = assessment.Severity(), assessment.Headline(), assessment.Problems

@@ -24,12 +24,13 @@ type message struct {
 	JobControl bool `json:"job_control"` // jobs can be run, stopped, paused and resumed
 	Forgets    bool `json:"forgets"`     // ids without a holder can be forgotten
 
-	Severity problems.Severity  `json:"severity"`
-	Headline string             `json:"headline"`
-	Problems []problems.Problem `json:"problems"` // the most urgent first
-	Nodes    []Node             `json:"nodes"`
-	IDs      []*row             `json:"ids"`
-	News     []problems.Item    `json:"news"` // the latest first
+	Severity problems.Severity   `json:"severity"`
+	Headline string              `json:"headline"`
+	Problems []problems.Problem  `json:"problems"` // the most urgent first
+	Nodes    []Node              `json:"nodes"`
+	Missing  []highlander.Member `json:"missing,omitempty"` // as in [highlander.Report]
+	IDs      []*row              `json:"ids"`
+	News     []problems.Item     `json:"news"` // the latest first
 
 	news problems.News
 
@@ -52,6 +53,7 @@ type row struct {
 	ProblemSince  time.Time         `json:"problem_since,omitzero"`
 	ProblemDetail string            `json:"problem_detail,omitempty"`
 	ProblemOutput string            `json:"problem_output,omitempty"`
+	ForgetCommand string            `json:"forget_command,omitempty"` // set if the id may have been retired
 
 	// The rest comes from View.IDs.
 	State        highlander.IDState    `json:"state,omitempty"`
@@ -98,7 +100,7 @@ func sightingsOf(v View) map[string]sighting {
 // take updates the message from a view.
 func (m *message) take(now time.Time, v View) {
 	m.Error = ""
-	m.Nodes = append([]Node{}, v.Nodes...)
+	m.Nodes, m.Missing = append([]Node{}, v.Nodes...), slices.Clone(v.Missing)
 	m.remembers = m.remembers || slices.ContainsFunc(v.IDs, func(id highlander.IDStatus) bool { return len(id.History) > 0 })
 	sightings := sightingsOf(v)
 	m.addRows(sightings)

@@ -54,6 +54,18 @@ func TestIDThatLeavesAListOfHoldersRunsNowhere(t *testing.T) {
 	}
 }
 
+// The demo leaves a frozen node out of the holders, while the cluster still lists its lease.
+func TestIDOfAFrozenHolderIsNotOfferedToBeForgotten(t *testing.T) {
+	m := &message{}
+	m.take(time.Now(), View{IDs: []highlander.IDStatus{
+		{ID: "frozen", State: highlander.IDRunning, Holder: highlander.Holder{ID: "frozen", Node: "a"}},
+		{ID: "retired", State: highlander.IDVacant},
+	}})
+	if frozen, retired := m.IDs[0].ForgetCommand, m.IDs[1].ForgetCommand; frozen != "" || retired != "highlander forget retired" {
+		t.Errorf("the rows suggest %q and %q", frozen, retired)
+	}
+}
+
 func TestRowOfACrontabSaysWhetherItIsPaused(t *testing.T) {
 	m := &message{}
 	m.take(time.Now(), View{IDs: []highlander.IDStatus{

@@ -2,7 +2,7 @@
 
 import { requestButton, shorten } from "./buttons.js";
 import { $, make, update } from "./dom.js";
-import { colourOf, hostOf, nameAmong } from "./format.js";
+import { clock, colourOf, hostOf, nameAmong } from "./format.js";
 import { holdersOf, state } from "./state.js";
 
 const shownHosts = 12;
@@ -10,7 +10,9 @@ const namedIDs = 4; // more are counted
 
 export function drawHosts() {
   const hosts = new Map();
-  for (const node of state.nodes) {
+  // The missing nodes come first, so that a shortened list has them.
+  const missing = (state.missing ?? []).map((node) => ({ ...node, state: "missing" }));
+  for (const node of [...missing, ...state.nodes]) {
     const name = hostOf(node.node);
     if (!hosts.has(name)) hosts.set(name, { name, nodes: [], ids: [] });
     hosts.get(name).nodes.push(node);
@@ -26,10 +28,11 @@ export function drawHosts() {
 
 function drawHost({ name, nodes, ids }) {
   const title = nodes.map((node) => [node.node, node.addr, node.release].filter(Boolean).join(", ")).join("\n");
+  const isLost = nodes.every((node) => node.state === "missing");
   const work = ids.length === 0 ? "stands by" : "runs " + (ids.length <= namedIDs ? ids.join(", ") : ids.length.toLocaleString() + " ids");
   return make("li", { class: "host " + colourOf(name), title },
     make("h3", {}, make("b", {}, name), " ", nodes.length > 1 ? make("small", {}, nodes.length + " nodes") : drawState(nodes[0])),
-    make("p", { class: "note" }, work),
+    make("p", { class: "note" }, isLost ? ["no contact since ", clock(nodes[0].silent_since)] : work),
     nodes.map((node) => drawNode(node, nodes)));
 }
 

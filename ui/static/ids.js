@@ -86,12 +86,9 @@ function buttonsOf(row) {
     canMove && requestButton("move", row.id, { url: "api/move", values: { id: row.id, to: "" } }),
     canControl && row.crontab && pauseButton(row.id, row.crontab.paused),
     canControl && row.job && jobButtons(row),
-    state.forgets && mayBeRetired(row) && forgetButton(row.id),
+    state.forgets && row.forget_command && forgetButton(row.id),
   ].flat();
 }
-
-// The jobs of a crontab are forgotten with its name, as long as that is listed.
-const mayBeRetired = (row) => row.problem === "no holder" && !state.ids.some((other) => other.id === row.job?.crontab);
 
 function forgetButton(id) {
   const question = `Forget ${id} and its history? Do that only if it is no longer meant to run.`;
@@ -123,7 +120,7 @@ function drawTrouble(row, open) {
 
   return make("div", { class: "trouble" },
     make("p", { class: "problem" }, start && ["Since ", clock(start), ` (${since(start)})`, text && ", "], text),
-    !state.forgets && mayBeRetired(row) && make("p", { class: "note" }, "If it was renamed or retired, use ", make("code", {}, "highlander forget"), "."),
+    !state.forgets && row.forget_command && make("p", { class: "note" }, "If it was renamed or retired, run: ", make("code", {}, row.forget_command)),
     isCause ? drawOutput(failure.output, errorOf(failure)) : drawOutput(row.problem_output),
     showsOtherFailure && [drawLastFailure(failure), drawOutput(failure.output, errorOf(failure))]);
 }

@@ -79,7 +79,8 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 			p.Source, p.crontab = origin.Source, origin.Crontab
 			p.isFailedReload = p.Kind == Stuck && a.isCrontab(*id)
 			_, isInNamedCrontab := crontabs[p.crontab]
-			p.mayBeRetired = p.Kind == NoHolder && !isInNamedCrontab && !cluster.isPaused(*id, p.Kind) && !isStillWanted(*id, report.Members)
+			isVacant := p.Kind == NoHolder && id.State != highlander.IDRunning // a page may hide a frozen holder
+			p.mayBeRetired = isVacant && !isInNamedCrontab && !cluster.isPaused(*id, p.Kind) && !isStillWanted(*id, report.Members)
 			if isAboutQueue(p, *id) {
 				p = blockers().explain(p, *id)
 			}

@@ -74,12 +74,18 @@ func openReportPage(t *testing.T) *reportPage {
 	t.Helper()
 	p := &reportPage{browser: browser(t)}
 	p.show()
-	handler := ui.New(func(ctx context.Context) (ui.View, error) { return (*p.source.Load())(ctx) }, ui.Options{})
-	t.Cleanup(handler.Close)
-	p.server = httptest.NewServer(handler)
-	t.Cleanup(p.server.Close)
+	p.server = p.serve(t, ui.Options{})
 	must(t, chromedp.Do(p.browser, chromedp.Navigate(p.server.URL)))
 	return p
+}
+
+// serve starts a server for a page of the reports, until the test ends.
+func (p *reportPage) serve(t *testing.T, options ui.Options) *httptest.Server {
+	handler := ui.New(func(ctx context.Context) (ui.View, error) { return (*p.source.Load())(ctx) }, options)
+	t.Cleanup(handler.Close)
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+	return server
 }
 
 func (p *reportPage) answer(source ui.Source) { p.source.Store(&source) }
@@ -89,6 +95,10 @@ func (p *reportPage) show(ids ...highlander.IDStatus) {
 	for i := range 9 {
 		report.Members = append(report.Members, highlander.Member{Node: nodeOn(1+i/3, i%3)})
 	}
+	p.showReport(report)
+}
+
+func (p *reportPage) showReport(report highlander.Report) {
 	p.answer(func(context.Context) (ui.View, error) { return ui.ViewOf(report), nil })
 }
 
@@ -112,6 +122,8 @@ func TestPageShowsReports(t *testing.T) {
 	t.Run("healthy", p.testHealthy)
 	t.Run("problems", p.testProblems)
 	t.Run("a problem of a host", p.testProblemOfHost)
+	t.Run("lost hosts", p.testLostHosts)
+	t.Run("forget", p.testForget)
 	t.Run("text stays text", p.testText)
 	t.Run("crontab", p.testCrontab)
 	t.Run("many ids", p.testManyIDs)
@@ -166,8 +178,52 @@ func (p *reportPage) testProblemOfHost(t *testing.T) {
 	report := highlander.Report{
 		Members: []highlander.Member{{Node: nodeOn(2, 0), Warnings: highlander.MemberWarnings{Folder: "cannot write /x"}}},
 	}
-	p.answer(func(context.Context) (ui.View, error) { return ui.ViewOf(report), nil })
+	p.showReport(report)
 	expectText(t, p.browser, "#problems", "^web-2: bad state folder, cannot write /x$")
+}
+
+// cutOffHolder returns a report in which the cluster has lost mailer's holder on web-1, and waits for it to stop.
+func cutOffHolder() highlander.Report {
+	at := time.Now().Add(-5 * time.Second)
+	return highlander.Report{
+		Members: []highlander.Member{{Node: nodeOn(2, 0)}, {Node: nodeOn(3, 0)}},
+		Missing: []highlander.Member{{Node: nodeOn(1, 0), SilentSince: at}},
+		Pause:   highlander.Pause{Cause: "an unreachable node may still be stopping"},
+		IDs: []highlander.IDStatus{{
+			ID: "mailer", State: highlander.IDVacant,
+			History: []highlander.LeaseEnd{{Time: at, Node: nodeOn(1, 0), Reason: highlander.ReasonDied}},
+		}},
+	}
+}
+
+func (p *reportPage) testLostHosts(t *testing.T) {
+	page, report := p.browser, cutOffHolder()
+	report.Missing = append(report.Missing, highlander.Member{Node: nodeOn(3, 1), SilentSince: time.Now()})
+	p.showReport(report)
+	expectText(t, page, "#hosts", `^web-1 missingno contact since .*\d\d:\d\d:\d\d GMT\S*web-3 2 nodesstands byweb-3#1000missingweb-2 stands by$`)
+	saveScreenshot(t, page, "lost-host")
+
+	report.Missing = nil
+	p.showReport(report)
+	expectText(t, page, "#hosts", "^web-2 stands byweb-3 stands by$")
+}
+
+// A page has either the button or the advice to forget an id, and both only where status has the advice.
+func (p *reportPage) testForget(t *testing.T) {
+	withButton := p.serve(t, ui.Options{Forget: func(context.Context, string) error { return nil }})
+	for _, test := range []struct{ url, offer string }{
+		{withButton.URL, "forget"},
+		{p.server.URL, "If it was renamed or retired, run: highlander forget mailer"}, // the next steps use this page
+	} {
+		report := cutOffHolder()
+		p.showReport(report)
+		must(t, chromedp.Do(p.browser, chromedp.Navigate(test.url)))
+		expectText(t, p.browser, ".id.bad .body", "as an unreachable node may still be stopping$")
+
+		report.Pause = highlander.Pause{}
+		p.showReport(report)
+		expectText(t, p.browser, ".id.bad .body", "which died, froze or was cut off"+test.offer+"$")
+	}
 }
 
 func (p *reportPage) testText(t *testing.T) {
