@@ -3,7 +3,6 @@ package memory_test
 import (
 	"context"
 	"fmt"
-	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,14 +15,6 @@ import (
 // maxGrowth, in bytes, allows for the caches of the runtime.
 const maxGrowth = 64 << 10
 
-func liveHeap() int64 {
-	runtime.GC()
-	runtime.GC() // the first cycle only demotes the contents of each sync.Pool
-	var stats runtime.MemStats
-	runtime.ReadMemStats(&stats)
-	return int64(stats.HeapAlloc)
-}
-
 // expectFlat repeats round, and fails if that leaves anything on the heap. The soak check has a hundred
 // times the rounds.
 func expectFlat(t *testing.T, rounds int, round func()) {
@@ -34,11 +25,11 @@ func expectFlat(t *testing.T, rounds int, round func()) {
 	for range 100 {
 		round()
 	}
-	before := liveHeap()
+	before := suite.LiveHeap()
 	for range rounds {
 		round()
 	}
-	growth := liveHeap() - before
+	growth := suite.LiveHeap() - before
 	t.Logf("the heap grows by %d bytes in %d rounds", growth, rounds)
 	if growth > maxGrowth {
 		t.Errorf("at most %d bytes are allowed", maxGrowth)

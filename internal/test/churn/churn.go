@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"sync"
 	"testing"
 	"time"
@@ -36,22 +35,14 @@ type Open func(url string, opts ...store.Option) (*store.Cluster, error)
 func Test(t *testing.T, open Open, url string) {
 	c := start(t, open, url)
 	c.runAndRemove(warmUpJobs)
-	before := liveHeap()
+	before := suite.LiveHeap()
 	c.runAndRemove(measuredJobs)
-	perJob := (liveHeap() - before) / measuredJobs / int64(len(c.nodes))
+	perJob := (suite.LiveHeap() - before) / measuredJobs / int64(len(c.nodes))
 
 	t.Logf("each removed job keeps %d bytes in each node", perJob)
 	if perJob > maxBytesPerJob {
 		t.Errorf("at most %d bytes are allowed", maxBytesPerJob)
 	}
-}
-
-func liveHeap() int64 {
-	runtime.GC()
-	runtime.GC() // the first cycle only demotes the contents of each sync.Pool
-	var stats runtime.MemStats
-	runtime.ReadMemStats(&stats)
-	return int64(stats.HeapAlloc)
 }
 
 // cluster has workers that stay, and jobs that come and go. Both run on its first node.
