@@ -65,7 +65,7 @@ type Options struct {
 	WithoutProof bool
 
 	// Clock is for tests in virtual time. It must never return 0 nor go back, and must go
-	// on while the machine sleeps, as the default does. A node with a Clock neither
+	// on while the machine sleeps, as the default does on Linux. A node with a Clock neither
 	// gives nor seeks a proof of death on its host.
 	Clock func() time.Duration
 }
