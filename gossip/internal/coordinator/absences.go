@@ -12,7 +12,7 @@ const MissFor = 24 * time.Hour
 // (rule Smaller side). A node is missing once it has timed out. Unlike a node whose process has ended, a
 // missing node may still run its children on the other side.
 type absences struct {
-	timeout time.Duration // see PeerTimeout
+	timeout time.Duration // the time-out, normally PeerTimeout
 
 	missing      []absence     // sorted by timedOutAt; each name appears once
 	smallerUntil time.Duration // until this time, this node is on the smaller side and does not grant free ids
@@ -66,9 +66,11 @@ func (as *absences) unreplaced(m *members) []absence {
 	})
 }
 
-// recent returns the nodes that have timed out in the last 30 s, so that a Hello can name them. A coordinator
-// that has also timed them out remembers them for forgetAfter, which is twice as long. It therefore does not
-// mistake them for new nodes.
+// recent returns the nodes that have timed out in the last 30 s. A Hello names these nodes to the coordinator,
+// because they may still hold leases.
+//
+// The limit is half of forgetAfter, so that a coordinator that has also timed out such a node still remembers
+// it. Otherwise the coordinator would add the node again as a new member.
 func (as *absences) recent(now time.Duration) (peers []Peer) {
 	for _, a := range as.missing {
 		if now-a.timedOutAt < forgetAfter/2 {
@@ -83,7 +85,7 @@ func (as *absences) recent(now time.Duration) (peers []Peer) {
 func (as *absences) update(m *members, now time.Duration) {
 	as.missing = slices.DeleteFunc(as.missing, func(a absence) bool { return now-a.timedOutAt > MissFor })
 
-	wait := as.timeout * 15 / 2 // 30 s
+	wait := as.timeout * 15 / 2 // how long the smaller side blocks grants: 30 s with PeerTimeout
 	first := slices.IndexFunc(as.missing, func(a absence) bool { return now-a.timedOutAt < wait })
 	if first < 0 {
 		as.smallerUntil = longAgo

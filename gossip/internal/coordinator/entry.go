@@ -10,9 +10,12 @@ import (
 // entry stores all claims for one id on the coordinator's list. Normally at most one of them is a lease. When
 // the sides of a netsplit meet, there can be several leases until the coordinator resolves the conflict.
 type entry struct {
-	id      string
-	claims  []*claim
-	movesTo string // the name of the node to which a move is planned; it gets the id next, whatever its rank
+	id     string
+	claims []*claim
+
+	// movesTo is the name of the node to which a move is planned, or empty. That node gets the id next, even
+	// if placement prefers another node.
+	movesTo string
 
 	changed  bool // the entry is in list.changed
 	deferred bool // the entry is in list.deferred
@@ -28,10 +31,18 @@ type claim struct {
 	// the id with a higher token.
 	needsNewToken bool
 
-	// These fields are inputs to placement. The times are cluster times.
-	inherited    int64 // the claim is last in line until this time, after failures or deaths with this id on its host
-	probationEnd int64 // when the lease's probation ends (see placement.Probation); zero if it is not on probation
-	pins         int   // how often the holder has set Claim.Pinned; an increase cancels the rebalancer's pending move
+	// inherited is the cluster time until which this waiting claim is last in line. It is set if the id's
+	// child has failed on an earlier node of the same host, or if earlier nodes of that host have died twice
+	// while they held the id.
+	inherited int64
+
+	// probationEnd is the cluster time at which the lease's probation ends, or zero if the lease is not on
+	// probation. A lease starts on probation if the id's child has recently failed (see setProbation).
+	probationEnd int64
+
+	// pins counts how many times the holder has pinned the lease, which forbids placement to move it. The
+	// rebalancer cancels a move if the count has grown since the move was requested.
+	pins int
 }
 
 // holder returns the claim that holds the id, or nil if the id is free. e may be nil.

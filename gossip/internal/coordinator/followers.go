@@ -18,22 +18,24 @@ type followers struct {
 type follower struct {
 	stream      Stream // the peer's stream to this node; zero if there is none
 	claimsKnown bool   // the list contains the peer's current claims
-	hellosDue   int    // the number of Hellos that this node has requested from the peer and not yet received
-	hint        string // highlander.Member.Hint; valid while claimsKnown
+	hellosDue   int    // how many requested Hellos have not arrived yet
+	hint        string // the text that the peer publishes for `highlander status`; valid while claimsKnown
 
 	// These describe the peer's newest stream, even if that stream has ended.
 	generation generation
 	feed       feed
 	uploaded   bool          // the peer has sent all its checkpoints
-	named      []Peer        // the nodes that the peer named in its last Hello, in Message.Peers
+	named      []Peer        // the nodes that the peer listed as possible holders in its last Hello
 	helloAt    time.Duration // when the peer sent that Hello
 
-	// stoppedLastAt is the NodeState.Clock that the peer found in its state folder when it started. It is set
-	// only if that folder listed no other folders, which means that the folder's previous node was the last
-	// of the cluster to stop (rule Last to stop).
+	// stoppedLastAt is the cluster time at which the last node of the cluster stopped, if the peer has started
+	// on that node's state folder. Otherwise it is zero. Such a folder is recognized by its empty list of
+	// other folders, and the time is its NodeState.Clock (rule Last to stop).
 	stoppedLastAt int64
 
-	synced SyncMark // the mark that the peer's state folder contained when the peer started
+	// synced says when the peer's state folder last contained all records of the cluster. The peer read this
+	// value from the folder when it started.
+	synced SyncMark
 }
 
 func newFollowers() followers { return followers{byStream: map[Stream]*peer{}} }

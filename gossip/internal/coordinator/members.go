@@ -21,14 +21,15 @@ type members struct {
 	coordinator *peer      // the oldest peer that was not gone at the last call of elect
 	byHost      []siblings // caches the result of hosts; nil if it must be recomputed
 
-	// unreadable contains the names of the nodes whose memberlist metadata this node cannot parse. Such a
-	// node may hold any id, so it blocks all grants until the time stored here (rule Bad metadata).
+	// unreadable contains the names of the nodes whose memberlist metadata this node cannot parse. Such a node
+	// might hold any id, so no id is granted while this map has an entry (rule Bad metadata). The value is the
+	// time at which the entry expires.
 	unreadable map[string]time.Duration
 
-	// These fields are inputs to placement, which postpones the spreading of ids after nodes have arrived,
-	// departed or died.
+	// Placement uses these fields to delay the moves that balance the load. It waits until the membership is
+	// stable, and waits longer before it moves ids to a host whose nodes keep dying.
 	changedAt time.Duration // when a node last arrived or departed
-	deaths    []death       // the recent deaths; they are kept for placement.FlapMemory
+	deaths    []death       // the recent deaths; placement counts those within placement.FlapMemory
 }
 
 // presence says what evidence this node has that a peer is alive.
@@ -129,8 +130,8 @@ func (m *members) markUnreadable(name string) { m.unreadable[name] = never }
 
 // markFailed records that memberlist reports a node dead.
 func (m *members) markFailed(name string, now time.Duration) {
-	// This node cannot check a node whose metadata it cannot parse. Assume that the node is only slow, and
-	// keep blocking grants for as long as the locally configured patience.
+	// If the node's metadata is unreadable, this node cannot check whether it is really dead. It might only be
+	// slow, so keep blocking grants for a while. Its patience is unknown, so use this node's own patience.
 	if m.isUnreadable(name) {
 		m.unreadable[name] = now + m.self.Patience
 	}
@@ -248,11 +249,13 @@ func (m *members) accountsFor(name, addr string) bool {
 	})
 }
 
-// lastContact returns the latest time at which p may have been in contact with this node's host.
+// lastContact estimates when p was last in contact with this node's host. It returns the latest possible time.
 //
-// This node exchanges pings with only a few nodes of p's host. A contact with any sibling of p therefore
-// counts as a contact with p, but only up to the time when this node began to wait for p's answer. The result
-// is never before p.arrivedAt, because this node cannot know about contacts from before it learnt of p.
+// This node exchanges pings with only a few nodes of p's host, and so does not see all of p's contacts. It
+// therefore assumes that p was in contact whenever a sibling of p was. That assumption ends when this node
+// begins to wait for p to answer a check.
+//
+// The result is never before p.arrivedAt, because p may have had contacts before this node learnt of p.
 func (m *members) lastContact(p *peer) time.Duration {
 	at := max(p.contact.contactAt, p.arrivedAt)
 	for _, q := range m.peers {
@@ -263,13 +266,14 @@ func (m *members) lastContact(p *peer) time.Duration {
 	return at
 }
 
-// mayHaveLivedUntil is called when this node learns that a peer has ended. It returns the latest time at
-// which the peer may have answered a ping, and so extended another node's leases. Normally that is now.
+// mayHaveLivedUntil returns the time until which a peer that has just been found to have ended is assumed to
+// have answered pings. The time matters because each answer extends the leases of the node that sent the ping.
+// Normally the result is now.
 //
-// The exception is a follower that knows the peer only from the messages of other nodes. The follower waits a
-// time-out before it checks such a peer, and so learns of the end late. The result is then the time at which
-// the follower first heard of the peer. That is safe because the coordinator waits for the peer's claims, and
-// records the later time itself.
+// There is one exception: this node is a follower, and knows the peer only from the messages of other nodes. A
+// follower waits one time-out before it checks such a peer, and so finds out late that the peer has ended. It
+// therefore uses the time at which it first heard of the peer. That is safe, because the coordinator waits for
+// the peer's claims, and records the later time when it finds that the peer has ended.
 func (m *members) mayHaveLivedUntil(name string, now time.Duration) time.Duration {
 	if p := m.find(name); p != nil && p.presence == rumored && !m.isCoordinator() {
 		return p.arrivedAt

@@ -7,12 +7,12 @@ import (
 	"highlander"
 )
 
-// This file handles the pings of a cluster with a quorum, and the reports in which nodes tell each other when
-// they last heard from other nodes. It updates the parts quorum and outsiders.
+// This file applies only to a cluster with a quorum. It handles the pings, and the reports in which a node
+// says when it last heard from each other node. It updates Node.quorum and Node.outsiders.
 
-// Pinged reports a ping from a node, and returns whether the driver should answer it. The sender keeps its
-// leases only while its pings are answered, so Pinged records the time of this contact. If the sender times
-// out later, the wait for its leases to expire counts from its last contact (rule Last contact).
+// Pinged tells this node that the named node has pinged it, and returns whether the driver should answer. An
+// answer extends the sender's leases, so Pinged records the time as the sender's last contact. If the sender
+// later times out, that time determines when its leases expire (rule Last contact).
 func (n *Node) Pinged(name string) (sender Peer, answer bool) {
 	p := n.members.find(name)
 	if p == nil || p.presence == gone {
@@ -22,15 +22,16 @@ func (n *Node) Pinged(name string) (sender Peer, answer bool) {
 	return p.Peer, true
 }
 
-// Answered reports that a node has answered a ping or a check that this node sent at the local time askedAt.
+// Answered tells this node that the named node has answered a ping or a check. askedAt is the local time at
+// which this node sent the ping or check.
 func (n *Node) Answered(name string, askedAt time.Duration) {
 	if p := n.members.find(name); p != nil {
 		p.contact.noteAnswer(n.detector.answerTime(askedAt, n.clock.now), n.clock.now)
 	}
 }
 
-// checkQuorum lets this node's leases lapse if it has not reached a quorum for one time-out. It then pings
-// the other hosts, and counts those that have answered.
+// checkQuorum marks this node's leases as lapsed if no quorum of hosts has answered within the last time-out.
+// It then pings the other hosts, and counts the hosts that have answered.
 func (n *Node) checkQuorum() {
 	if !n.quorum.isRequired() {
 		return
@@ -75,10 +76,10 @@ func (n *Node) probeHosts() {
 
 // refreshContacts asks the followers for new Hellos, to find out whether an outsider's leases have lapsed.
 //
-// An outsider's leases lapse one time-out after the last answer to its pings. But a follower may have answered
-// the outsider more recently than the coordinator knows. So when that time-out has passed by the coordinator's
-// count, each follower must send a Hello, which says when that follower last heard from the outsider. Grants
-// wait for these Hellos (rule Last contact).
+// An outsider's leases lapse one time-out after the last answer to its pings. A follower may have given that
+// answer without the coordinator knowing. So the coordinator waits until one time-out after the last contact
+// that it knows of, and then asks each follower for a Hello. The Hello says when the follower last heard from
+// the outsider. Grants wait for these Hellos (rule Last contact).
 func (n *Node) refreshContacts() {
 	lapse := n.outsiders.lastLapse(n.clock.now)
 	for _, p := range n.members.peers {
@@ -88,20 +89,20 @@ func (n *Node) refreshContacts() {
 	}
 }
 
-// confirmContacts determines two things, and sends both to the followers: which outsiders' leases have lapsed,
-// and since when this side knows of every node that may have a quorum (see outsiders.completeSince). Call it
-// only on a coordinator whose list is complete.
+// confirmContacts decides which outsiders' leases have lapsed. It also sets outsiders.completeSince, the time
+// after which no node can have had a quorum without this side knowing of that node. It sends both results to
+// the followers. Call it only on a coordinator whose list is complete.
 //
-// A follower cannot determine these results itself. A peer that answers the follower's pings may also answer
-// the pings of a holder that the follower does not know, and so extend that holder's leases.
+// A follower cannot decide these things itself. A peer that answers the follower's pings might also answer the
+// pings of a holder that the follower does not know, and so extend that holder's leases.
 func (n *Node) confirmContacts() {
 	if !n.quorum.isRequired() {
 		return
 	}
 	for _, p := range n.members.peers {
-		// If p's claims are still awaited although the list is complete, p is slow (rule Skip slow). So p has
-		// not reported when it last answered an outsider's ping. Assume that p answered the outsiders until
-		// its last contact with this node.
+		// The list counts as complete without the claims of a slow peer (rule Skip slow), so a peer whose
+		// claims are still awaited here is slow. It has not sent the Hello that says when it last answered an
+		// outsider's ping. Assume that it kept answering the outsiders until its last contact with this node.
 		if n.members.awaitsClaims(p) {
 			n.outsiders.noteSlow(n.members.lastContact(p))
 		}
@@ -120,8 +121,9 @@ func (n *Node) confirmContacts() {
 	}
 }
 
-// contacts returns the value for Message.Contacts: the time of each outsider's last contact with this side,
-// and of each given peer's last contact with this node. It returns nil if no quorum is configured.
+// contacts builds the report for Message.Contacts, or returns nil if no quorum is configured. For each
+// outsider, the report says when any node of this side last heard from it. For each of the given peers, it
+// says when this node last heard from it.
 func (n *Node) contacts(peers []*peer) *Contacts {
 	if !n.quorum.isRequired() {
 		return nil

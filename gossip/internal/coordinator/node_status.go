@@ -7,8 +7,8 @@ import (
 	"highlander"
 )
 
-// This file answers the driver's queries. SideWait and the methods below it explain to the user why something
-// waits; the protocol's decisions do not depend on them.
+// This file answers the driver's queries. The methods from SideWait to the end of the file tell the user why a
+// grant or a request is delayed. The protocol's decisions do not depend on them.
 
 // Coordinator returns the node that this node considers the coordinator: the oldest node that is not gone.
 func (n *Node) Coordinator() Peer { return n.members.coordinator.Peer }
@@ -45,12 +45,13 @@ func (n *Node) Hints() map[string]string {
 // last few seconds.
 func (n *Node) IsStarved() bool { return n.detector.isStarved(n.clock.now) }
 
-// PatienceWith returns how long this node waits for q when q is slow. If q does not announce a patience, it
-// most likely runs an earlier release of the same program, so this node's own patience is used.
+// PatienceWith returns how long this node waits for q when q is slow. That is the patience that q has
+// announced. If q has announced none, the result is this node's own patience, because q is most likely an
+// earlier release of the same program.
 func (n *Node) PatienceWith(q Peer) time.Duration { return n.detector.patienceWith(q) }
 
-// SlowPeers returns the names of the nodes that are slow, or were recently slow. A node stays in the result
-// for the length of its patience after it has recovered.
+// SlowPeers returns the names of the nodes that are slow, or were recently slow. A node that has recovered
+// stays in the result for the duration that PatienceWith returns for it.
 func (n *Node) SlowPeers() (names []string) {
 	for _, p := range n.members.peers {
 		if n.detector.wasSlow(p, n.clock.now) {
@@ -71,9 +72,9 @@ func (n *Node) StreamGrace(s Stream) time.Duration {
 // result is valid only if the node's quorum is above 1.
 func (n *Node) LeasesLapseAt() time.Duration { return n.quorum.until }
 
-// HasCheckpoints reports whether a new node has received the checkpoints of its coordinator, so that the
-// other nodes can stop without losing them. It is also true if there is nothing to receive, because this node
-// is the coordinator or the coordinator runs release 0.1.
+// HasCheckpoints reports whether this node has received its coordinator's checkpoints. After that, the
+// checkpoints survive even if all other nodes stop. The result is also true if there is nothing to receive,
+// because this node is the coordinator or the coordinator runs release 0.1, which stores no checkpoints.
 func (n *Node) HasCheckpoints() bool {
 	return n.members.isCoordinator() || n.upstream.generation == basic || n.upstream.uploaded
 }
@@ -96,8 +97,8 @@ type Holder struct {
 	Next string // the node that gets the id next; empty if no node waits
 }
 
-// Holders returns the lease of an id, or all leases if id is empty. ok is false if this node is not the
-// coordinator, is still waiting for the claims of some peers, or has not yet processed all changes of claims.
+// Holders returns the lease of an id, or all leases if id is empty. ok is true only if this node is the
+// coordinator, its list is complete, and it has processed every change to the list.
 func (n *Node) Holders(id string) (holders []Holder, ok bool) {
 	if !n.hasCompleteList() {
 		return nil, false
@@ -108,10 +109,12 @@ func (n *Node) Holders(id string) (holders []Holder, ok bool) {
 // PageSize limits how many ids one call of Inspect examines, so that the call does not delay a hand-over.
 const PageSize = 1000
 
-// Inspect returns the status of one page of ids, in the order of their last change. Pass zero to get the first
-// page. To get each further page, pass the cursor that the previous call returned as next. That cursor is zero
-// after the last page. An id that changes between two calls appears again on a later page. ok means the same
-// as for Holders.
+// Inspect returns the status of one page of ids, in the order of their last change. after is a cursor: pass
+// zero for the first page, and the previous call's next for each further page. next is zero on the last page.
+// An id that changes between two calls appears again on a later page.
+//
+// ok is true only if this node is the coordinator, its list is complete, and it has processed every change to
+// the list.
 func (n *Node) Inspect(after uint64) (ids []highlander.IDStatus, next uint64, ok bool) {
 	if !n.hasCompleteList() {
 		return nil, 0, false
@@ -158,8 +161,8 @@ type Wait struct {
 	Reached int       // with BelowQuorum: how many hosts this node reaches, including its own
 }
 
-// SideWait returns why this node's side of a netsplit must not grant any lease. It returns the zero Wait if
-// the side may grant leases.
+// SideWait returns why this node's side must not grant any id: the side lacks its quorum, or is the smaller
+// side of a netsplit. If neither is the case, it returns the zero Wait.
 func (n *Node) SideWait() Wait {
 	switch {
 	case !n.quorum.isReached():
@@ -189,8 +192,7 @@ func (n *Node) Wait() Wait {
 	return Wait{Cause: HolderStopping, Until: n.clock.display(until)}
 }
 
-// SilentPeer is a node that is slow or missing. A missing node no longer counts once a new host has replaced
-// it.
+// SilentPeer is a node that is slow, or that is missing and has not been replaced by a new host.
 type SilentPeer struct {
 	Peer
 	Since time.Time

@@ -54,10 +54,10 @@ func (e *entry) isBefore(a, b *claim, clk clock) bool {
 	return order < 0 || order == 0 && compareAge(a, b) < 0
 }
 
-// applyHistory adjusts the placement of the id's claims if the id's last leases have failed. The current lease
-// is put on probation, during which load balancing counts it separately from healthy leases (see
-// placement.Probation). Waiting claims from a host on which the id has failed rank last for a while (see
-// placement.InheritedDemotion).
+// applyHistory adjusts the placement of the id's claims to the way in which its earlier leases ended. If the
+// id's child has recently failed, the current lease is put on probation (see setProbation). A waiting claim is
+// last in line for a while if the child has failed on an earlier node of the claim's host, or if earlier nodes
+// of that host have died twice while they held the id.
 func (e *entry) applyHistory(h *history, clk clock) {
 	if !slices.ContainsFunc(e.claims, func(c *claim) bool { return c.Placement != highlander.Placement{} }) {
 		return
@@ -74,7 +74,10 @@ func (e *entry) applyHistory(h *history, clk clock) {
 }
 
 // setProbation puts a lease on probation until the given cluster time, or ends its probation if that time has
-// passed. See placement.Probation for the effect.
+// passed.
+//
+// Leases on probation are balanced separately from healthy leases. Otherwise a child that fails on one node
+// after another would cause a healthy id to move each time.
 func (c *claim) setProbation(until int64, clk clock) {
 	if until <= clk.cluster() {
 		until = 0

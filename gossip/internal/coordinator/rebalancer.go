@@ -31,21 +31,27 @@ const (
 // relieve the node with the highest load. Both steps are split over several rounds of background work, so that
 // they do not delay a hand-over.
 type rebalancer struct {
-	watched []*entry      // the ids for the next pass; an entry whose watched flag is set is here or in unscanned
-	passAt  time.Duration // when the next pass is due
-	moves   []move        // the moves in progress; peer.movingLoad sums their effect on each peer
+	// watched contains the entries that the next pass will scan. A pass moves them all to unscanned, and puts
+	// each entry back when it scans it.
+	watched []*entry
 
-	// The state of the current pass. All three are empty between passes.
+	passAt time.Duration // when the next pass is due
+	moves  []move        // the moves in progress; peer.movingLoad sums their effect on each peer
+
+	// The remaining fields are the state of the current pass, and are empty between passes.
 	unscanned []*entry
-	preempted []*entry           // ids that may have to move to a node with a higher priority
-	surplus   map[*peer][]*entry // by holder, ids that may have to move to a less loaded node; no slice is empty
+	preempted []*entry // ids that should move to a node with a higher priority
+
+	// surplus contains the ids that should move to a less loaded node, keyed by their current holder. A key is
+	// deleted when its slice becomes empty.
+	surplus map[*peer][]*entry
 }
 
 // move is a request to release a lease, made by the rebalancer, that the holder has not carried out yet.
 type move struct {
 	entry    *entry
 	won      int64 // Claim.Won, which identifies the lease
-	pins     int   // how often the holder had pinned the lease before the request
+	pins     int   // claim.pins at the time of the request; a further pin cancels the move
 	from, to *peer
 	load     placement.Load
 	askedAt  time.Duration
@@ -53,8 +59,8 @@ type move struct {
 
 func newRebalancer() rebalancer { return rebalancer{surplus: map[*peer][]*entry{}} }
 
-// watch includes an id in future passes if a new claim for the id has placement options p that can cause a
-// move.
+// watch handles a new claim for the entry's id; p contains the claim's placement options. If these options can
+// cause a move, all future passes scan the entry.
 func (r *rebalancer) watch(e *entry, p highlander.Placement) {
 	if !e.watched && (p.Spread || p.PreemptAfter > 0) {
 		e.watched = true
@@ -69,18 +75,18 @@ func (r *rebalancer) noteChange(e *entry) {
 	}
 }
 
-// noteRelease handles the release of the lease c. If the lease has failed soon after moving to its node, the
-// failure counts against further moves to that node: see placement.FailedMoves. Call noteRelease before the
-// release is recorded in the history.
+// noteRelease handles the release of the lease c. If the id had recently moved to c's node and its child has
+// failed there, noteRelease records a failed move for that node. The rebalancer then moves fewer ids to the
+// node for a while. Call noteRelease before the release is recorded in the history.
 func (r *rebalancer) noteRelease(c *claim, l *list, h *history, clk clock) {
 	end := highlander.LeaseEnd{Time: time.Unix(0, clk.cluster()), Reason: c.Condition.Reason}
 	earlier := func() []highlander.LeaseEnd { return h.ends(c.ID, l.holderOf(c.ID)) }
 	c.peer.failedMoves.NoteEnd(c.Placement, end, earlier, clk.now)
 }
 
-// step continues the current pass, or starts a pass that is due, and does as much work as one round allows. It
-// returns the moves that it has started, in a slice that is valid until the next call. The coordinator must
-// know the claims of all nodes.
+// step does one round's work on the current pass. If no pass is running, it starts a pass if one is due. It
+// returns the moves that it has started; the slice is valid until the next call. Call step only while the list
+// is complete.
 func (r *rebalancer) step(l *list, nodesChangedAt time.Duration, clk clock) []move {
 	r.moves = slices.DeleteFunc(r.moves, func(m move) bool { return r.tryEndMove(m, clk.now) })
 
@@ -194,8 +200,11 @@ func (r *rebalancer) target(e *entry, nodesChangedAt time.Duration, clk clock) (
 	}), false
 }
 
-// improvesBalance reports whether the lease should move to the peer dest because the holder's node carries
-// much more load. Leases that have recently failed after moving to dest count as extra load on dest.
+// improvesBalance reports whether moving the holder's lease to dest would make the load more even. That
+// requires the holder's node to have at least two more spread ids than dest.
+//
+// An id whose child recently failed after moving to dest still counts as load on dest. Otherwise a node on
+// which every child fails would stay empty, and would attract one healthy id after another.
 func (r *rebalancer) improvesBalance(dest *peer, holder *claim, now time.Duration) bool {
 	failed, fallsAt := dest.failedMoves.Load(now)
 	if failed > 0 {
@@ -227,9 +236,9 @@ func (r *rebalancer) start(e *entry, to *peer, now time.Duration) {
 	e.planMove(to)
 }
 
-// tryEndMove ends a move that is complete or has failed, and reports whether the move has ended. A move is
-// complete when the old lease has ended. It has failed if the request has timed out, or if the holder has
-// pinned the lease since the request.
+// tryEndMove reports whether the move is over, and if so removes its effect on the peers' expected loads. A
+// move is over when the old lease has ended. It is also over, and is canceled, if moveTimeout has passed or
+// the holder has pinned the lease since the request.
 func (r *rebalancer) tryEndMove(m move, now time.Duration) bool {
 	holder := m.entry.holder()
 	if isUnmoved := holder != nil && holder.peer == m.from && holder.Won == m.won; isUnmoved {

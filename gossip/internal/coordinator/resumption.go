@@ -9,8 +9,8 @@ import (
 	"highlander/internal/base/nodename"
 )
 
-// FolderWait is how long Load and Save wait for the state folders of other nodes after a node's start. The
-// node's own folder lists the folders to wait for: see resumption.
+// FolderWait is the longest time that Load and Save wait for another node's state folder after a restart. That
+// folder may contain newer checkpoints than the folders of the present nodes.
 const FolderWait = 30 * time.Second
 
 // resumption decides when a restarted cluster may resume serving loads and saves.
@@ -25,7 +25,7 @@ const FolderWait = 30 * time.Second
 // (rule Folder quorum).
 type resumption struct {
 	awaited  map[string]awaitedFolder // by folder ID; empty once done is true
-	reported bool                     // Ready.MissingFolders has reported the wait
+	reported bool                     // tryFinish has already told its caller to report the wait
 
 	// done is true once this node has resumed: it has begun to serve loads and saves, or has received the
 	// checkpoints of a node that has resumed. It is never reset.
@@ -52,9 +52,11 @@ func (r *resumption) await(ref FolderRef, now time.Duration) {
 	r.awaited[ref.ID] = a
 }
 
-// receive makes this node wait for the folders that the sender of m waits for. If the sender already serves
-// loads and saves, this node stops waiting instead. But it does so only after the sender has uploaded its
-// checkpoints, because the sender could die before the upload is complete.
+// receive handles what the message m says about its sender's wait for state folders. This node also waits for
+// every folder that the sender waits for.
+//
+// If the sender has already resumed, this node resumes too, but not before the sender has uploaded its
+// checkpoints. The sender could otherwise die with checkpoints that this node still lacks.
 func (r *resumption) receive(m Message, senderUploaded bool, now time.Duration) {
 	if m.Resumed && senderUploaded {
 		r.finish()
@@ -64,9 +66,9 @@ func (r *resumption) receive(m Message, senderUploaded bool, now time.Duration) 
 	}
 }
 
-// tryFinish ends the wait for state folders if no folder is missing, and returns done as true in that case.
-// report is true on the first call that finds a folder missing, so that the caller reports the wait once. Call
-// tryFinish only after all members have uploaded their checkpoints.
+// tryFinish ends the wait for state folders if no folder is missing. done is true if the wait is over. report
+// is true the first time that a folder is found missing, and tells the caller to report the wait to the user.
+// Call tryFinish only after all members have uploaded their checkpoints.
 func (r *resumption) tryFinish(m *members, now time.Duration) (done, report bool) {
 	if len(r.missing(m, now)) == 0 {
 		r.finish()
@@ -82,14 +84,15 @@ func (r *resumption) finish() {
 	clear(r.awaited)
 }
 
-// isLate reports whether the sender of m brings its state folder too late: this node has already stopped
-// waiting for folders, while the sender has not.
+// isLate reports whether the sender of m has a state folder that came back too late to be waited for. That is
+// the case if this node has already resumed and the sender has not. Such a folder may contain newer
+// checkpoints than the holders have loaded (rule Late folder).
 func (r *resumption) isLate(from *peer, m Message) bool {
 	return r.done && from.Folder != "" && !m.Resumed
 }
 
-// pending drops the waits that have timed out, and returns all other awaited folders. The result includes the
-// folders whose nodes are present again; resumption.missing leaves those out.
+// pending returns the awaited folders, after dropping those for which FolderWait has passed. Unlike
+// resumption.missing, it includes the folders that are already back.
 func (r *resumption) pending(now time.Duration) (folders []FolderRef) {
 	maps.DeleteFunc(r.awaited, func(_ string, a awaitedFolder) bool { return now >= a.until })
 	for _, a := range r.awaited {
@@ -116,9 +119,10 @@ func (r *resumption) missing(m *members, now time.Duration) []FolderRef {
 	}
 	staleBefore := syncedAt - staleAfter
 
-	// Do not wait for a folder if only outdated folders list it. ListedAt is the last write of the newest
-	// folder that lists it. Such a list is outdated if it is more than staleAfter older than the newest
-	// SyncMark of a present node, or was written before the last node of the cluster stopped.
+	// Each folder contains a list of the other folders to wait for, and ref.ListedAt is the time of the newest
+	// list that names ref. Do not wait for ref if even that list is outdated. A list is outdated in two cases:
+	// it is more than staleAfter older than the newest SyncMark of any present node, or it was written before
+	// the last node of the cluster stopped.
 	awaited = slices.DeleteFunc(awaited, func(ref FolderRef) bool { return ref.ListedAt < max(staleBefore, stoppedLastAt) })
 	if hasQuorumOfFolders(m, awaited, staleBefore) {
 		return nil
@@ -127,9 +131,11 @@ func (r *resumption) missing(m *members, now time.Duration) []FolderRef {
 }
 
 // hasQuorumOfFolders reports whether the folders of the present nodes are sure to contain every confirmed save
-// (rule Folder quorum). Each save was stored on a quorum of hosts, so two conditions are enough: a quorum of
-// hosts is present with up-to-date folders, and the hosts of all other awaited folders are too few to form a
-// quorum. A host with several folders may be counted in both conditions.
+// (rule Folder quorum). It requires that a quorum of hosts is back with up-to-date folders, and that the
+// remaining awaited folders are on fewer hosts than a quorum. Each save was stored on a quorum of hosts, so at
+// least one of its copies is then in an up-to-date folder.
+//
+// A host can have both an up-to-date folder and another awaited folder. It then appears in both counts.
 func hasQuorumOfFolders(m *members, awaited []FolderRef, staleBefore int64) bool {
 	size := m.self.Quorum
 	if size < 2 {
@@ -156,7 +162,8 @@ func withoutFoldersOf(peers []*peer, folders []FolderRef) []FolderRef {
 	})
 }
 
-// describeMissing returns the sorted names of the missing folders, and when the last wait times out.
+// describeMissing returns the sorted names of the missing folders, and the time by which this node will have
+// given up waiting for all of them.
 func (r *resumption) describeMissing(m *members, now time.Duration) (names []string, until time.Duration) {
 	until = longAgo
 	for _, ref := range r.missing(m, now) {
@@ -167,14 +174,16 @@ func (r *resumption) describeMissing(m *members, now time.Duration) (names []str
 	return slices.Compact(names), until
 }
 
-// otherFolders returns the value for NodeState.Others: the folders to wait for after the next start, because
-// they may contain a checkpoint that this node lacks (rule Folder list). It leaves out a node that has shut
-// down cleanly, since that node has passed its checkpoints on. It includes a node that has died, until
-// forgetAfter has passed, since this node may be about to die of the same cause, such as a power failure.
+// otherFolders returns the value for NodeState.Others: the folders that this node must wait for after its next
+// start, because they may contain a checkpoint that this node lacks (rule Folder list).
+//
+// The folder of a node that has shut down cleanly is left out, because that node has passed its checkpoints
+// on. The folder of a node that has died stays in the result for forgetAfter, because the same cause, such as
+// a power failure, may be about to stop this node too.
 func (r *resumption) otherFolders(m *members, now time.Duration) []FolderRef {
-	// Keep the awaited folders whose nodes are still absent. The loop below adds the folders of the known
-	// nodes under their current IDs. A folder gets a new ID at each start and eventually forgets its old IDs,
-	// so the awaited ID of a known node's folder must not be kept.
+	// Start with the awaited folders that belong to no known node. The loop below adds the folders of the
+	// known nodes under their current IDs. Their awaited IDs must be dropped: a folder gets a new ID at each
+	// start and eventually forgets the old IDs, so this node would later wait for an ID that no folder has.
 	folders := withoutFoldersOf(m.peers, r.pending(now))
 	for _, p := range m.peers {
 		if p.left {
