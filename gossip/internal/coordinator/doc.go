@@ -17,11 +17,14 @@
 //	lease      a claim that has been granted, and so carries a fencing token
 //	standby    a node that waits for an id; the node with the lease is the holder
 //	move       a holder's release of its lease on request, so that a standby gets the id
+//	placement  the rules for which node should hold an id; they choose among standbys, and can cause moves
 //	note       a short text that the coordinator forwards to a holder, such as "run the job now"
 //	list       the coordinator's copy of all claims; it is complete when no lease can be missing from it
 //	stream     the connection between a follower and its coordinator
 //	Hello      the first message on a stream, with all claims of the follower; repeated on request
 //	check      a separate connection on which a node greets a peer, to find out whether the peer is alive
+//	side       the nodes that can still reach each other during a netsplit; at other times, all nodes
+//	this side  the side that this node is on
 //	group      a coordinator and its followers; each side of a netsplit is a group until the sides meet
 //	host       the nodes that share a range of ports on one machine, called siblings; or else a single node
 //	record     the replicated state of an id: its last lease, its history, and the checkpoint that holders save

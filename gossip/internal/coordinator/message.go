@@ -13,7 +13,11 @@ import (
 // Peer describes a node to the other nodes.
 type Peer struct {
 	Name string // unique for each start of a process
-	Born int64  // when the node started, in nanoseconds since 1970 on its own wall clock; see members.elect
+
+	// Born is when the node started, in nanoseconds since 1970 on its own wall clock. The oldest node becomes
+	// the coordinator.
+	Born int64
+
 	Addr string // host:port
 
 	// The remaining fields were added in later releases. A field is zero if the described node, or a node
@@ -26,8 +30,9 @@ type Peer struct {
 	Folder     FolderIDs `json:",omitempty"`
 	FolderPath string    `json:",omitempty"` // only for display; may be shortened
 
-	// HostID is the same for all nodes on a host that share a range of ports, and may change when the host
-	// reboots. It is empty if the node is configured with a single port.
+	// HostID identifies the host of a node that is configured with a range of ports. Nodes with the same HostID
+	// count as one host. The value can change when the host reboots. It is empty if the node is configured with
+	// a single port.
 	HostID string `json:",omitempty"`
 }
 
@@ -52,14 +57,14 @@ type Claim struct {
 	Condition highlander.Condition
 
 	// Added in release 0.3.
-	Pinned bool // placement must not move the lease now
-	Placed bool // set only with Move: the rebalancer has requested the move, not an operator
+	Pinned bool // the holder has called Node.Pin, so the rebalancer must not move the lease
+	Placed bool // this Move comes from the rebalancer, so the holder ignores it if the lease is pinned
 
 	// Added in release 0.4.
 	StopWithin time.Duration // how long the child may take to stop; see highlander.AcquireOptions
 
 	// Added in release 0.5.
-	WasForgotten bool // from the coordinator: this is the id's first lease since Node.Forget
+	WasForgotten bool // from the coordinator: this is the first lease since Node.Forget dropped the id's history
 
 	// These fields are not sent. Only the node that made the claim uses them.
 	askedToMove bool // the node has accepted a request to release the lease
@@ -69,7 +74,7 @@ type Claim struct {
 // Message is sent on a stream between a node and its coordinator.
 type Message struct {
 	Clock int64  // the cluster time on the sender's clock
-	Hello *Hello // to the coordinator: in the first message of a stream, and in the answer to Again
+	Hello *Hello // introduces a follower; set in its first message on a stream, and in its reply to Again
 
 	// From a follower, Claims carries all its claims if Hello is set, and otherwise only new or released
 	// claims. From the coordinator, it carries decisions: new tokens, requests to move, and lost leases.
@@ -77,51 +82,65 @@ type Message struct {
 
 	Peers []Peer // other nodes that the sender knows of
 	Again bool   // from the coordinator: send a new Hello with all claims
-	Group string // from the coordinator, once it knows all claims: the receiver joins the group with this name
 
-	// Added in release 0.2. A node of release 0.1 ignores these fields. It also treats every element of
-	// Claims from the coordinator as a decision, so Claims must not be used for anything else.
-	Extended   bool      // the sender's release is 0.2 or later; the driver's heartbeat messages omit it
-	Records    []Record  // in both directions
+	// Group tells a follower the name of the group that it now belongs to. The coordinator sends it after it
+	// has received the claims of all nodes.
+	Group string
+
+	// Added in release 0.2. A node of release 0.1 ignores these fields. Such a node also takes every Claim from
+	// the coordinator for a decision, so new kinds of data need their own fields and must not be sent in
+	// Claims.
+	Extended   bool      // the sender runs release 0.2 or later; unset in heartbeats, where it is not read
+	Records    []Record  // in both directions: records for the receiver to merge into its table
 	Conditions []Claim   // to the coordinator: updates of claims; only Number, Condition and Pinned are set
 	Uploaded   bool      // the sender has sent all checkpoints that the receiver needs
 	Requests   []Request // to the coordinator
-	Confirm    []uint64  // the numbers of the saves in Records; a follower echoes them once it has stored the saves
+	Confirm    []uint64  // the numbers of saves that the follower must store or, in its reply, has stored
 	Replies    []Reply   // from the coordinator
 	Notes      []Note    // from the coordinator
 
-	// Added in release 0.3. A scheduled job has a second checkpoint besides the id's main checkpoint. Its
-	// requests need a separate field, because a coordinator of release 0.2 would apply every element of
-	// Requests to the main checkpoint (rule Job record).
+	// Added in release 0.3. The id of a scheduled job has two checkpoints: the main checkpoint and a job
+	// checkpoint. Loads and saves of the job checkpoint are sent in JobRequests. If they were sent in Requests,
+	// a coordinator of release 0.2 would apply them to the main checkpoint (rule Job record).
 	ServesJobs  bool      // from the coordinator, in its answer to a Hello: it understands JobRequests
 	JobRequests []Request // to the coordinator
 
-	// Added in release 0.4.
-	Awaited       []FolderRef // sent with Uploaded: the state folders that the sender is waiting for
-	StoppedLastAt int64       // sent with Uploaded: see follower.stoppedLastAt
-	Resumed       bool        // the sender's cluster already serves loads and saves, and waits for no state folder
-	Hint          *Hint       // to the coordinator: with a Hello, and whenever the hint changes
+	// Added in release 0.4. After a restart of all nodes, loads and saves wait for the state folders that may
+	// contain newer checkpoints. Awaited lists the folders that the sender is waiting for. If the sender's
+	// folder belongs to the node that stopped last, StoppedLastAt is the cluster time of that node's last
+	// write, and otherwise it is zero. Both fields are sent with Uploaded.
+	Awaited       []FolderRef
+	StoppedLastAt int64
+	Resumed       bool  // the wait for state folders is over, and the sender's cluster serves loads and saves
+	Hint          *Hint // a follower's text for `highlander status`; sent with each Hello, and when it changes
 
-	// Added in release 0.5.
-	Synced *SyncMark // sent with Uploaded: the mark that the sender found in its state folder when it started
+	// Added in release 0.5. Synced says when the sender's state folder was last up to date before the sender
+	// started. It is sent with Uploaded.
+	Synced *SyncMark
 
-	// Added in release 0.6, and sent only by nodes with a quorum.
-	Contacts *Contacts // a follower sends it with each Hello; the coordinator sends it with Group, and periodically
-	Ended    []string  // from the coordinator: the nodes whose processes are proved to have ended
+	// Added in release 0.6, and sent only if a quorum is configured. Contacts says when other nodes were last
+	// heard from. A follower sends it with each Hello. The coordinator sends it with Group, and periodically.
+	Contacts *Contacts
+	Ended    []string // from the coordinator: the nodes whose processes are proved to have ended
 }
 
-// Contacts reports when the sender was last in contact with other nodes. From these reports, the coordinator
-// computes the time by which the leases of a timed-out node must have lapsed: see outsiders.
+// Contacts reports when the sender was last in contact with other nodes. A node that is cut off keeps its
+// leases for a limited time after its last contact. The coordinator uses these reports to compute when that
+// time is over.
 type Contacts struct {
-	Nodes         []Contact
-	CompleteSince int64 // see outsiders.completeSince; in cluster time, or zero if the sender knows no such time
+	Nodes []Contact
+
+	// CompleteSince is the cluster time since which the sender's side has known of every node that could still
+	// reach a quorum. Before that time, an unknown node may have held leases. The value is zero if the sender
+	// cannot rule out such a node yet.
+	CompleteSince int64
 }
 
 // Contact is the last sign of life from one node.
 type Contact struct {
 	Name, Addr string
 	At         int64 // in cluster time
-	Missing    bool  // the node is an outsider: some node on the sender's side of a netsplit has timed it out
+	Missing    bool  // the node has been timed out, by the sender or by another node on the sender's side
 	HasLapsed  bool  // the coordinator has confirmed that the node's leases have lapsed
 }
 
@@ -137,8 +156,11 @@ func (r *Contacts) find(name string) Contact {
 
 // Hello introduces a node to its coordinator. The Message that carries it contains all of the node's claims.
 type Hello struct {
-	From  Peer
-	Group string // the name of the sender's coordinator so far; empty if the sender is new or has stalled
+	From Peer
+
+	// Group is the group that the sender has belonged to until now. A group is named after its coordinator. The
+	// field is empty if the sender is new or has stalled.
+	Group string
 }
 
 // Hint carries highlander.Member.Hint, a text that a node publishes about itself for `highlander status`.
@@ -175,7 +197,7 @@ type Reply struct {
 type generation int
 
 const (
-	unknownGeneration generation = iota // not known before the Hello or its answer arrives
+	unknownGeneration generation = iota // the other end's Hello, or its reply to the Hello, has not arrived yet
 	basic                               // release 0.1: only claims and moves
 	extended                            // release 0.2 or later: also records, requests and notes
 )

@@ -6,8 +6,9 @@ const (
 	// TickEvery is the longest time that the driver may let pass between two calls of Advance and Ready.
 	TickEvery = 100 * time.Millisecond
 
-	// PeerTimeout is how long a node may take to answer a check while memberlist reports it alive. If
-	// memberlist does not report it alive, the limit is a quarter of PeerTimeout (rule Time-out).
+	// PeerTimeout is how long this node waits for a peer to answer a check before it times the peer out. The
+	// wait is only a quarter as long if memberlist does not report the peer alive (rule Time-out).
+	// A slow peer, whose machine still accepts connections, is given its patience instead.
 	PeerTimeout = 4 * time.Second
 
 	// maxRoundDelay is how long a busy node may postpone a round of background work: see Node.round.
@@ -54,9 +55,9 @@ type Node struct {
 	roundAt    time.Duration // when the next round of background work is due
 }
 
-// New returns a Node that does not know any other node yet. self.Born is the node's start on the wall clock,
-// and now is the same instant in local time. Local time is read from a monotonic clock, which must keep
-// running while the machine is suspended.
+// New returns a Node that does not know any other node yet. self.Born and now must both be the time of the
+// node's start: self.Born on the wall clock, and now in local time. Local time must come from a monotonic clock
+// that keeps running while the machine is suspended.
 func New(self Peer, now, peerTimeout time.Duration) *Node {
 	members, table := newMembers(self, now), newTable()
 	n := &Node{

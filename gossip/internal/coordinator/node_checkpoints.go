@@ -19,8 +19,9 @@ import (
 //	coordinator   noteStored, confirmIfStored
 //	holder        receiveReply, continueSave
 
-// Load requests a checkpoint of the lease with the given claim number. slot selects which of the id's
-// checkpoints to load. The outcome appears in Ready.Results, with the Seq that Load returns.
+// Load requests a checkpoint of an id that this node holds. number is the number of the lease's claim, and slot
+// selects which of the id's checkpoints to load. The outcome appears in Ready.Results, with the Seq that Load
+// returns.
 func (n *Node) Load(number uint64, slot hooks.Slot) uint64 {
 	return n.request(Request{Claim: number, slot: slot})
 }
@@ -81,9 +82,9 @@ func (n *Node) resubmitAll() {
 	}
 }
 
-// resaveCheckpoints saves a lease's latest checkpoints again after the lease has received a new token. A
-// holder on the other side of a netsplit may have saved the same id meanwhile. The checkpoint with the higher
-// token wins, so saving again replaces that holder's data (rule Save again).
+// resaveCheckpoints saves a lease's latest checkpoints again under the lease's new token. A lease gets a new
+// token when a netsplit heals, and a holder on the other side may have saved its own checkpoint for the id. The
+// checkpoint with the higher token wins, so saving again replaces the other holder's data (rule Save again).
 func (n *Node) resaveCheckpoints(number uint64) {
 	requests := n.requests.of(number)
 	if requests == nil {
@@ -92,8 +93,9 @@ func (n *Node) resaveCheckpoints(number uint64) {
 	requests.saveAgain(number)
 	n.resubmit(requests)
 
-	// A coordinator of release 0.2 cannot save the checkpoint of a scheduled job, but it does replicate
-	// records. So write the checkpoint directly to this node's table, from where it is replicated.
+	// A coordinator of release 0.2 cannot serve a request to save the checkpoint of a scheduled job, but it
+	// does accept records. Put the checkpoint into this node's table, so that background replication sends it
+	// to that coordinator.
 	isReplicaOnly := n.upstream.acceptsRecords() && !n.upstream.servesJobs
 	if own := requests.latest[hooks.JobSlot]; own.seq != 0 && isReplicaOnly {
 		c := n.claims.get(number)
@@ -109,8 +111,8 @@ func (n *Node) failRequests(number uint64, err error) {
 }
 
 // receiveReply handles the coordinator's reply to a request, and stores the checkpoint in this node's table.
-// That completes a load. A save completes later, when this node has written the checkpoint to its state
-// folder.
+// The result of a load is reported at once. The result of a save is reported after this node has written the
+// checkpoint to its state folder.
 func (n *Node) receiveReply(reply Reply) {
 	r, found := n.requests.find(reply.Claim, reply.Seq)
 	if !found {
@@ -185,10 +187,14 @@ func (n *Node) beginSave(r queuedRequest, holder *claim) {
 	n.awaitWrite(record.ID, coordinatorCopy{number: save.number, earlier: earlier})
 }
 
-// replicate asks enough followers to store and confirm a save. It starts with the nodes on the holder's host
-// and the coordinator's host. If these hosts are too few, it adds the hosts of the standbys, the nodes that
-// wait for the id. If that is still too few, it asks all followers. The standbys receive a copy in any case,
-// even if they are not asked to confirm it.
+// replicate asks followers to store and confirm a save. It asks the first of these sets that provides enough
+// copies:
+//
+//  1. The nodes on the hosts of the holder and the coordinator.
+//  2. Those nodes, and the nodes on the hosts of the id's standbys.
+//  3. All followers.
+//
+// A standby that is not in the chosen set also receives the save, but does not confirm it.
 func (n *Node) replicate(save *unconfirmedSave, standbys []*peer) {
 	asked := n.members.withSiblings(save.from, n.members.self)
 	if !n.quorum.areEnoughCopies(asked, &n.members) {
@@ -209,8 +215,8 @@ func (n *Node) copyTo(followers []*peer, id string, confirm []uint64) {
 	}
 }
 
-// askToStore sends a save to the candidates that still need it: see unconfirmedSave.ask. Each of them sends a
-// confirmation when it has stored the save.
+// askToStore sends a save to the given followers, except those that have already stored it, have already been
+// asked, or cannot accept records. Each receiver sends a confirmation when it has stored the save.
 func (n *Node) askToStore(save *unconfirmedSave, candidates []*peer) {
 	n.copyTo(save.ask(candidates, n.clock.now), save.recordID, []uint64{save.number})
 }

@@ -14,9 +14,9 @@ func (n *Node) Acquire(id, meta string) uint64 {
 func (n *Node) AcquireWith(id string, opts highlander.AcquireOptions) uint64 {
 	c := n.claims.add(Claim{
 		ID: id, Meta: opts.Meta, Since: n.Clock(), Placement: opts.Placement, StopWithin: opts.StopWithin,
-		// While this node is below its quorum, do not send the claim. Otherwise a coordinator that is
-		// configured with a lower quorum would grant the id again and again, and each lease would lapse at
-		// once.
+		// Do not send the claim until this node reaches its quorum. The coordinator may be configured with a
+		// lower quorum, and would then grant the id. The lease would lapse at once, the node would claim the id
+		// again, and the cycle would repeat.
 		withheld: !n.quorum.isReached(),
 	})
 	n.submitClaim(c)
@@ -51,15 +51,16 @@ func (n *Node) submitClaim(c Claim) {
 	}
 }
 
-// SetCondition stores the state of a lease's child, such as its failures, and reports it to the coordinator.
+// SetCondition records how a lease's child is doing, for example how often it has failed, and reports that to
+// the coordinator.
 func (n *Node) SetCondition(number uint64, condition highlander.Condition) {
 	if n.claims.setCondition(number, condition) {
 		n.submitCondition(number)
 	}
 }
 
-// Pin keeps placement from moving a lease of this node: see hooks.Pinner. It returns false if the node has
-// already accepted a request to move the lease.
+// Pin prevents the rebalancer from moving a lease of this node until Unpin is called. An operator can still
+// move the lease. Pin returns false if the node has already accepted a request to move the lease.
 func (n *Node) Pin(number uint64) bool {
 	if n.claims.get(number).askedToMove {
 		return false
@@ -110,8 +111,8 @@ func (n *Node) applyDecision(decision Claim) {
 	}
 }
 
-// lapseWithoutQuorum lets the lease c lapse if this node has lost its quorum. The driver then stops the
-// lease's child (rule Lapse).
+// lapseWithoutQuorum adds the lease c to Ready.Lapsed if this node has lost its quorum. The driver then stops
+// the lease's child (rule Lapse).
 func (n *Node) lapseWithoutQuorum(c Claim) {
 	if !n.quorum.sustainsLeases() && n.claims.lapse(c, n.quorum.until) {
 		n.ready.Lapsed = append(n.ready.Lapsed, c)

@@ -15,7 +15,9 @@ func (n *Node) Restore(state NodeState, records []Record, optional bool) {
 	n.folder = newFolder(n.table, state, optional)
 
 	stoppedAt := state.stoppedAt(records)
-	n.clock.catchUp(stoppedAt + 1) // tokens must keep growing even if the host's clock was set back
+	// Tokens are derived from the cluster time. Advance that time past the previous run, so that tokens keep
+	// growing even if the host's clock was set back.
+	n.clock.catchUp(stoppedAt + 1)
 	n.history.noteRestored(stoppedAt)
 	for _, ref := range state.Others {
 		ref.ListedAt = stoppedAt
@@ -35,9 +37,9 @@ func (n *Node) awaitWrite(id string, save waitingSave) {
 }
 
 // continueSave takes the next step of a save after this node's disk write has succeeded, failed or timed out.
-// err is the error of the write, and fails the save only on the holder. The coordinator and the followers
-// count as having stored the save even if their write failed, because the holder writes the save to its own
-// disk too (rule Bad disk).
+// err is the error of the write. If this node is the holder, err becomes the result of the save. The
+// coordinator and the followers ignore err and report the save as stored, because the holder writes the save to
+// its own disk too (rule Bad disk).
 func (n *Node) continueSave(save waitingSave, err error) {
 	switch save := save.(type) {
 	case followerCopy:
@@ -65,8 +67,8 @@ func (n *Node) confirmWhenWritten(m Message) {
 	n.awaitWrite(id, followerCopy{stream: n.upstream.stream, confirm: m.Confirm})
 }
 
-// writeFolder lets the saves that have waited too long for the disk continue without it. It then starts the
-// next Write, if a Write is due.
+// writeFolder starts the next Write if one is due. Before that, it handles the saves that have waited too long
+// for the disk: they continue as if they had been written.
 func (n *Node) writeFolder() {
 	if n.folder == nil {
 		return
@@ -86,9 +88,10 @@ func (n *Node) state() NodeState {
 	return NodeState{Clock: max(n.Clock(), int64(n.list.topToken)), Others: n.otherFolders(), Synced: n.syncMark()}
 }
 
-// syncMark returns the SyncMark to write once all records of the table are on disk. The mark declares the
-// state folder up to date. It is therefore zero unless this node reaches its quorum, its cluster already
-// serves loads and saves, and it has received that cluster's checkpoints.
+// syncMark returns the SyncMark to write once all records of the table are on disk. The mark declares the state
+// folder up to date, so syncMark returns the zero mark if this node could be missing a save. That is the case
+// while the node waits for other state folders, does not reach its quorum, or has not received the
+// coordinator's checkpoints.
 func (n *Node) syncMark() SyncMark {
 	if !n.resumption.done || !n.quorum.isReached() || !n.HasCheckpoints() {
 		return SyncMark{}

@@ -26,10 +26,14 @@ type LastLease struct {
 	Node      string
 	Won       int64
 	Condition highlander.Condition
-	Stamp     int64 // when the coordinator recorded this version, in cluster time; the later version wins a merge
 
-	// Survived overrides an End that was wrongly guessed for this lease: the other side of a netsplit took the
-	// holder for dead, but the lease continued. It is the Time of that End, or zero if there was no such End.
+	// Stamp is the cluster time at which the coordinator last changed this LastLease. When two copies of a
+	// record are merged, the LastLease with the later Stamp wins.
+	Stamp int64
+
+	// During a netsplit, the other side can time the holder out and record a guessed End, although the lease
+	// continues. Survived is the Time of that wrong End, or zero if there is none. isOpen ignores a guessed End
+	// unless it is later than Survived.
 	Survived int64
 
 	StopWithin time.Duration // Claim.StopWithin; zero if a node of release 0.3 or earlier has relayed the record
@@ -145,9 +149,9 @@ func (r Record) changedAt() int64 {
 // weight is the cost of sending the record, in units of about 256 bytes.
 func (r Record) weight() int { return 1 + len(r.Checkpoint.Data)/256 }
 
-// isUnreleasedBy reports whether the named node may still believe that it holds the id. That is the case if
-// the record shows its lease as running, or with an end that was only guessed. Earlier leases count too,
-// because a frozen holder can wake up after other nodes have taken over its id.
+// isUnreleasedBy reports whether the named node may still believe that it holds the id. That is the case if the
+// last lease belongs to the node and has no End, or if any lease of the node has a guessed End. Even an old
+// lease matters, because a frozen holder can wake up after other nodes have taken over its id.
 func (r Record) isUnreleasedBy(node string) bool {
 	isGuessed := func(e End) bool { return e.Node == node && e.Guessed }
 	isOfLast := func(e End) bool { return e.isOf(node, r.Last.Won) }

@@ -2,32 +2,41 @@ package coordinator
 
 import "slices"
 
-// staleAfter decides which state folders count as up to date: a folder's SyncMark may be at most this much
-// older than the newest mark in the cluster. Some difference is normal, because each node writes its mark only
-// once per noteTimeEvery, and a power failure can come at any point of that interval.
+// staleAfter is the limit for an up-to-date state folder. If a folder's SyncMark is more than staleAfter older
+// than the newest mark in the cluster, the folder is out of date. Smaller differences are normal, because each
+// node renews its mark only once per noteTimeEvery, and a power failure can come at any point of that interval.
 const staleAfter = int64(2 * noteTimeEvery)
 
-// SyncMark says when a state folder last contained all records of a cluster that was serving loads and saves
-// (rule Folder quorum). The mark is not renewed while the node is cut off, waits for other folders, or cannot
-// write to its folder. The mark is zero for a folder that is new, has lost a checkpoint, or was last written
-// by release 0.4.
+// SyncMark is a timestamp in a state folder. It says when the folder last contained all records of a cluster
+// that was serving loads and saves. After a restart of all nodes, the marks show which folders are up to date
+// (rule Folder quorum).
+//
+// A node stops renewing its mark while it is cut off, waits for other folders, or cannot write to its folder.
+// The mark is zero if the folder is new, has lost a checkpoint, or was last written by release 0.4, which does
+// not write marks.
 type SyncMark struct {
-	At          int64 // cluster time
-	Checkpoints int   // how many checkpoints the folder contained; a different count at the start voids the mark
-	Quorum      int   // the cluster's quorum at that time, or zero: see majorityQuorum
+	At int64 // cluster time
+
+	// Checkpoints is the number of checkpoints in the folder at that time. If Node.Restore finds a different
+	// number, the folder has changed since, and the mark is discarded.
+	Checkpoints int
+
+	// Quorum is the configured quorum at that time. It is zero unless all nodes used the same quorum, and that
+	// quorum was a majority of the hosts.
+	Quorum int
 }
 
-// supersedes reports whether s should replace the mark that is on disk. That is the case if s is newer by at
-// least noteTimeEvery, or if the two marks differ in Checkpoints or Quorum. A zero mark never replaces the
-// mark on disk.
+// supersedes reports whether s should replace the mark that is on disk. A change of Checkpoints or Quorum is
+// written at once. A newer time alone is written only once per noteTimeEvery, to limit disk writes. A zero mark
+// never replaces the mark on disk.
 func (s SyncMark) supersedes(written SyncMark) bool {
 	isDue := s.At-written.At >= int64(noteTimeEvery)
 	return s.At != 0 && (isDue || s.Checkpoints != written.Checkpoints || s.Quorum != written.Quorum)
 }
 
-// majorityQuorum returns the configured quorum if any two quorums are sure to share a host, and otherwise
-// zero. That requires that all nodes use the same quorum, and that it is a majority of the hosts. Nodes that
-// are recently gone count too, because a recent save may have relied on their copies.
+// majorityQuorum returns the configured quorum if all nodes use the same quorum and it is a majority of the
+// hosts. Any two quorums then share a host. Otherwise it returns zero. The count of hosts includes the nodes
+// that have recently ended or timed out, because a recent save may have relied on their copies.
 func majorityQuorum(m *members) int {
 	size := m.self.Quorum
 	if size < 2 || slices.ContainsFunc(m.peers, func(p *peer) bool { return p.Quorum != size }) {
@@ -43,6 +52,6 @@ func majorityQuorum(m *members) int {
 	return size
 }
 
-// anyNodeAt returns a Peer to pass to CountHosts. The Peer's name is its address, so that a restarted node and
-// its predecessor count as one host.
+// anyNodeAt returns a placeholder for a node, to be passed to CountHosts. CountHosts needs a name, and the
+// address serves as that name. A node and its restarted successor thus count as one host.
 func anyNodeAt(addr, hostID string) Peer { return Peer{Name: addr, Addr: addr, HostID: hostID} }

@@ -9,21 +9,21 @@ import (
 // upstream is the state of the stream from this node to its coordinator.
 type upstream struct {
 	stream  Stream   // zero if no stream is open; always zero on the coordinator
-	backlog *backlog // nil, except on an open stream right after a stall
+	backlog *backlog // the messages that are held back after a stall; nil at all other times
 
 	// These describe the newest stream, even if that stream has ended.
-	dialedAt   time.Duration // when the stream was dialed; zero if the coordinator has changed since
+	dialedAt   time.Duration // when the stream was dialed; reset to zero to dial a new coordinator at once
 	answered   bool          // the coordinator has sent a message on the stream
-	generation generation    // which features the coordinator supports; known once it has answered the first Hello
-	servesJobs bool          // the coordinator serves the checkpoints of scheduled jobs; valid once generation is known
+	generation generation    // which features the coordinator supports; set by its reply to the first Hello
+	servesJobs bool          // the coordinator understands Message.JobRequests; set together with generation
 	uploaded   bool          // the coordinator has sent all checkpoints that this node needs
 	feed       feed
 }
 
-// backlog holds back the coordinator's messages after this node has stalled. A grant among them may be stale,
-// because the coordinator may have timed this node out after sending it, for example if this node's whole
-// machine was paused. The messages are applied only when a message that was sent after the stall, even a
-// heartbeat, arrives on the same stream. That message shows that the coordinator has kept the stream open
+// backlog holds back the coordinator's messages after this node has stalled, for example because its machine
+// was paused. The coordinator may have sent a grant and then timed this node out, so that the grant is stale.
+// This node therefore waits for any message on the same stream that was sent after the stall. A heartbeat is
+// enough. That message shows that the coordinator has kept the stream open, and the backlog is then applied
 // (rule Stall).
 type backlog struct {
 	until    int64  // the end of the stall, in cluster time
