@@ -16,11 +16,14 @@ type ownClaims struct {
 	byNumber map[uint64]Claim // by Claim.Number; a claim is deleted when it ends
 	last     uint64           // the number of the newest claim; zero before the first claim
 
-	// These fields are used only with a quorum. A lease lapses when this node loses its quorum. It expires
-	// Claim.StopWithin later, when its child must have stopped (rule Lapse).
-	expiries    map[uint64]time.Duration // when each lapsed lease in byNumber expires, by claim number
-	nextExpiry  time.Duration            // no further lease expires before this time; saves checkExpiries a scan
-	hasWithheld bool                     // false if no claim has Claim.withheld set; saves stopWithholding a scan
+	// If a quorum is configured and this node loses it, the node's leases lapse, and their children are told
+	// to stop. A lapsed lease expires when its Claim.StopWithin has passed (rule Lapse).
+	expiries   map[uint64]time.Duration // when each lapsed lease in byNumber expires, by claim number
+	nextExpiry time.Duration            // checkExpiries has nothing new to report before this time
+
+	// A claim that is made while this node is below its quorum is withheld: it is not sent to the coordinator
+	// yet. hasWithheld is set when such a claim is added, so that stopWithholding can usually skip its scan.
+	hasWithheld bool
 }
 
 func newOwnClaims() ownClaims {
@@ -51,8 +54,8 @@ func (o *ownClaims) add(c Claim) Claim {
 	return c
 }
 
-// stopWithholding clears Claim.withheld on all claims. It returns the claims that were withheld, oldest
-// first, so that the caller can send them to the coordinator.
+// stopWithholding is called when this node reaches its quorum. It returns the claims that were waiting for
+// that, oldest first, and clears their Claim.withheld. The caller sends them to the coordinator.
 func (o *ownClaims) stopWithholding() (claims []Claim) {
 	if !o.hasWithheld {
 		return nil
@@ -68,9 +71,9 @@ func (o *ownClaims) stopWithholding() (claims []Claim) {
 	return claims
 }
 
-// grant stores the token that the coordinator has granted to an existing claim, and returns the claim. The
-// returned claim also carries Condition.Failure and WasForgotten from the coordinator's decision, but the
-// stored claim does not.
+// grant stores the token that the coordinator has granted to an existing claim, and returns the claim for the
+// driver. The decision also tells the driver about the id's history, in Condition.Failure and WasForgotten.
+// These two fields are returned but not stored.
 func (o *ownClaims) grant(decision Claim) Claim {
 	c := o.byNumber[decision.Number]
 	c.Token, c.Won = decision.Token, decision.Won
@@ -135,9 +138,11 @@ func (o *ownClaims) acceptMove(request Claim) bool {
 	return true
 }
 
-// lapse records that the lease c has lapsed because this node lost its quorum. The argument since is the time
-// of the lapse. lapse returns false if c is not a lease, or has already lapsed. The claim is kept until it is
-// released, so that no other node takes over early if the netsplit heals while the child is still stopping.
+// lapse records that the lease c lapsed at the given time, because this node lost its quorum. It returns
+// false if c is not a lease, or has already lapsed.
+//
+// The claim is kept until it is released. If the netsplit heals while the child is still stopping, the claim
+// keeps other nodes from taking over too early.
 func (o *ownClaims) lapse(c Claim, since time.Duration) bool {
 	if c.Token == 0 || o.hasLapsed(c.Number) {
 		return false
@@ -158,9 +163,9 @@ func (o *ownClaims) hasExpired(number uint64, now time.Duration) bool {
 	return lapsed && now >= expiry
 }
 
-// checkExpiries returns the numbers of all expired leases in ascending order. It may return nil instead if no
-// further lease has expired since the last call. That saves a scan in every Ready, which would be expensive
-// because all leases lapse at once.
+// checkExpiries returns the numbers of all expired leases in ascending order. Every Ready calls it, and all
+// leases lapse at once, so a scan on each call would be expensive. It therefore returns nil until the next
+// lease is due to expire.
 func (o *ownClaims) checkExpiries(now time.Duration) (expired []uint64) {
 	if now < o.nextExpiry {
 		return nil

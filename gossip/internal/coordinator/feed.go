@@ -21,8 +21,8 @@ const (
 type feed struct {
 	started bool
 
-	// The feed has sent the table's changes with backfill < seq <= sent, where seq is a change's sequence
-	// number. New changes raise the upper bound, and older changes lower the lower bound.
+	// The table numbers its changes in sequence. The feed has sent the changes from backfill+1 to sent.
+	// Sending a new change raises sent, and sending an older change lowers backfill.
 	backfill, sent uint64
 }
 

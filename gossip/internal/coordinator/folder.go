@@ -82,7 +82,7 @@ type folder struct {
 	timedWaits []folderWait // saves that this node stores as coordinator or follower; each waits at most SlowWrite
 
 	failing bool          // the last Write has failed
-	dueAt   time.Duration // when the next background Write is due; never if there is nothing to write
+	dueAt   time.Duration // when the next background Write is due; set to never while there is nothing to write
 
 	state      NodeState // the NodeState most recently put into a Write
 	stateStale bool      // the next Write must include a NodeState
@@ -96,15 +96,18 @@ type folderWait struct {
 	covered bool          // the Write in progress contains the version that the save waits for
 }
 
-// waitingSave is a save that this node is writing to disk. It is a holderCopy, a coordinatorCopy or a
-// followerCopy, according to this node's role in the save. The role determines the step after the write. Only
-// the holder waits for its disk without a limit, and only a write error on the holder fails the save.
+// waitingSave is a save that this node is writing to disk. Its type says what this node's role in the save
+// is: holderCopy, coordinatorCopy or followerCopy. Node.continueSave uses the type to choose what to do after
+// the write.
+//
+// The holder waits for its disk without a time limit, and a write error fails the save. The coordinator and
+// the followers wait for at most SlowWrite, and their write errors do not fail the save.
 type waitingSave interface {
 	deadline(now time.Duration) time.Duration
 }
 
-// holderCopy is a save by one of this node's leases. The coordinator has confirmed it, and it is complete
-// once this node has written it.
+// holderCopy is a save by one of this node's leases. The coordinator has already confirmed the save, and only
+// the write to this node's disk remains.
 type holderCopy struct {
 	requests          *leaseRequests
 	claim, seq, token uint64
@@ -112,14 +115,14 @@ type holderCopy struct {
 
 // coordinatorCopy is a save that this node has applied to its table as the coordinator.
 type coordinatorCopy struct {
-	number  uint64     // unconfirmedSave.number
+	number  uint64     // the key of the save in confirmations.saves
 	earlier Checkpoint // the checkpoint that the save replaces
 }
 
 // followerCopy is a save that the coordinator has asked this node to store.
 type followerCopy struct {
 	stream  Stream
-	confirm []uint64 // Message.Confirm
+	confirm []uint64 // the save numbers to send back in Message.Confirm after the write
 }
 
 func (holderCopy) deadline(time.Duration) time.Duration { return never }
@@ -173,10 +176,11 @@ func (f *folder) takeCovered() (over []folderWait) {
 	return over
 }
 
-// replacedCheckpoints finds the records whose new checkpoint the coordinator is still writing to disk, and
-// returns their previous checkpoints by record ID. Inspect shows the previous checkpoint until the write is
-// done, because `highlander cron pause` assumes that a checkpoint is saved once Inspect shows it. f may be
-// nil.
+// replacedCheckpoints returns, by record ID, the old checkpoint of each record whose new checkpoint the
+// coordinator is still writing to disk. f may be nil.
+//
+// `highlander cron pause` assumes that a checkpoint is saved as soon as Inspect shows it. So Inspect shows
+// the old checkpoint until the write is done.
 func (f *folder) replacedCheckpoints() map[string]Checkpoint {
 	if f == nil {
 		return nil
@@ -199,8 +203,9 @@ func (f *folder) checkClock(wasGranted bool, topToken uint64, clk clock) {
 	}
 }
 
-// checkMark schedules a write of NodeState.Synced if the SyncMark on disk is out of date. A new mark states
-// that all records are on disk, so checkMark waits until the unwritten records fit into one Write.
+// checkMark schedules a write of NodeState.Synced if the given mark should replace the SyncMark on disk. A
+// SyncMark states that the folder contains all records. So checkMark does nothing while there are more
+// unwritten records than fit into one Write.
 func (f *folder) checkMark(mark SyncMark) {
 	if f.unwritten.len() <= backgroundBatch && mark.supersedes(f.state.Synced) {
 		f.stateStale = true
@@ -253,9 +258,9 @@ func (f *folder) beginWrite(state NodeState, limit int) *Write {
 	if f.unwritten.len() > 0 || state.Synced.At == 0 {
 		state.Synced = f.state.Synced
 	}
-	// Include the NodeState if it has changed. In particular, SyncMark counts the checkpoints in the folder,
-	// so the first checkpoint of an id invalidates the mark on disk. The new mark must go into the same
-	// Write.
+	// Include the NodeState if it has changed. That also happens when an id gets its first checkpoint,
+	// because state.Synced contains the number of checkpoints. The new number must go into the same Write as
+	// the checkpoint: Node.Restore discards a SyncMark whose number does not match the folder.
 	if f.stateStale || state.Synced.supersedes(f.state.Synced) || !slices.Equal(state.Others, f.state.Others) {
 		f.state, f.stateStale = state, false
 		w.Node = new(state)
@@ -272,7 +277,8 @@ func (f *folder) endWrite(result WriteResult, now time.Duration) []folderWait {
 	f.failing = len(result.Records) > 0 || result.Node != nil
 	if f.failing {
 		f.stateStale, f.dueAt = true, now+writeRetry
-		// Discard the mark. It states that all records are on disk, which may be false after a failed Write.
+		// A SyncMark states that all records are on disk. That may be false after a failed Write, so discard
+		// it.
 		f.state.Synced = SyncMark{}
 	}
 	return f.takeCovered()

@@ -12,8 +12,8 @@ import (
 // FolderIDs (rule Folder id).
 type FolderIDs string
 
-// maxFolderIDs is how many IDs a folder remembers. If a node restarts that often while another node is down,
-// the other node no longer recognizes its folder, and may wait for it until FolderWait has passed.
+// maxFolderIDs is how many IDs a folder remembers. If node A restarts this many times while node B is down, B
+// no longer recognizes A's folder. B may then wait for that folder in vain until FolderWait has passed.
 const maxFolderIDs = 8
 
 // With returns f with id as the newest ID. It drops the oldest ID if there are more than maxFolderIDs.
@@ -43,13 +43,14 @@ type FolderRef struct {
 	Host string
 	Path string `json:",omitempty"`
 
-	// The address and host id of the folder's node when the reference was made. Nodes of release 0.4 drop
-	// these fields.
+	// The address and host id that the folder's node had when the reference was made. They show which folders
+	// are on the same host. Both are empty if the reference has passed through a node of release 0.4.
 	Addr   string `json:",omitempty"`
 	HostID string `json:",omitempty"`
 
-	// ListedAt is set only while a restarted cluster waits for this folder. It is the cluster time of the
-	// latest write to any folder that lists this folder in NodeState.Others.
+	// ListedAt is set only while a restarted cluster waits for this folder. The cluster waits because other
+	// folders list this folder in NodeState.Others. ListedAt is the cluster time of the last write to any of
+	// those folders. If that time is too old, their lists are outdated, and the cluster stops waiting.
 	ListedAt int64 `json:"-"`
 }
 

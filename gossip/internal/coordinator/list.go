@@ -93,9 +93,11 @@ func (l *list) setCondition(p *peer, update Claim) {
 	l.markChanged(l.entries[c.ID])
 }
 
-// setFinalCondition stores the condition that a holder has reported with its release, just before the claim
-// is removed. It need not adjust peer.load. A condition changes the load only when the child finishes, and
-// the holder reports that in a separate message before the release.
+// setFinalCondition stores the state of the child that a holder has reported when releasing its lease. The
+// claim is removed right afterwards.
+//
+// Unlike setCondition, it does not update peer.load. The only condition that affects the load is
+// ReasonFinished, and the holder has already reported that condition in an earlier message.
 func (l *list) setFinalCondition(c *claim, condition highlander.Condition) { c.Condition = condition }
 
 // grant gives a claim a new token, which turns a waiting claim into a lease. The token is higher than every
@@ -110,9 +112,9 @@ func (l *list) grant(c *claim, recordedToken uint64, clk clock) {
 	c.update(func() { c.Token, c.needsNewToken = l.topToken, false })
 }
 
-// markForNewToken marks the leases that need a higher token because another coordinator may have granted the
-// same id meanwhile. When groups meet after a netsplit, it marks all leases. Otherwise it marks only the
-// leases of nodes that have stalled, and so are in no group.
+// markForNewToken sets needsNewToken on each lease whose id another coordinator may have granted meanwhile.
+// groupsMeet is true when a netsplit heals, and all leases are then affected. Otherwise only the leases of
+// stalled nodes are affected. A stalled node has left its group, so its peer.group is empty.
 func (l *list) markForNewToken(peers []*peer, groupsMeet bool) {
 	for _, p := range peers {
 		if !groupsMeet && p.group != "" {

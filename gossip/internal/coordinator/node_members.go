@@ -54,7 +54,7 @@ func (n *Node) SetAddr(addr string) {
 // Failed reports that memberlist considers a node dead.
 func (n *Node) Failed(name string) { n.members.markFailed(name, n.clock.now) }
 
-// Ended reports that the process of a node has ended.
+// Ended tells this node that the process of the named node has exited.
 func (n *Node) Ended(name string) {
 	n.absences.noteEnded(name)
 	wasOutsider := n.outsiders.noteEnded(name)
@@ -63,17 +63,18 @@ func (n *Node) Ended(name string) {
 	if p != nil {
 		n.dropPeer(p, aliveAt)
 
-		// If too few hosts are left for a quorum, assume that this node is cut off. The process that replaces
-		// p may join the other side of a netsplit and give that side a quorum, without this node learning of
-		// it (rule Assume the worst).
+		// If too few hosts are left for a quorum, assume that this node is cut off by a netsplit. p may
+		// restart, join the other side, and give that side a quorum, and this node would not learn of it
+		// (rule Assume the worst). The assumption is not needed if the leases of all outsiders have already
+		// lapsed.
 		if !n.quorum.isPossibleAmong(&n.members) && !n.outsiders.haveAllLapsed(n.clock.now) {
 			n.outsiders.noteCutOff()
 		}
 	}
 
-	// With a quorum, the followers cannot prove the end themselves, so tell them. A refused connection is
-	// proof only to a node that also saw its stream with the ended node close, and followers have no streams
-	// with each other (rule Refusal).
+	// With a quorum, tell the followers that the node has ended, because they usually cannot prove it
+	// themselves. A refused connection is not enough: the stream with the node must have closed too, and
+	// followers have no streams with each other (rule Refusal).
 	if (p != nil || wasOutsider) && n.quorum.isRequired() && n.members.isCoordinator() {
 		n.sendToFollowers(Message{Ended: []string{name}})
 	}
@@ -83,9 +84,11 @@ func (n *Node) Ended(name string) {
 // sibling of that node, on its own host, has confirmed the refusal.
 //
 // A refusal normally means that the node has ended, but a firewall can also cause it. So a refusal is ignored
-// while a stream with the node is open. With a quorum, it counts as proof only in two cases (rule Refusal).
-// Either the node's kernel has also closed its stream (see HungUp), or the refusal was seen on the node's own
-// host, where a firewall between hosts cannot be the cause.
+// while a stream with the node is open. With a quorum, a refusal proves that the node has ended only in these
+// two cases (rule Refusal):
+//
+//   - The node's kernel has also closed the node's stream, as reported by HungUp.
+//   - The refusal was seen on the node's own host, so a firewall between hosts cannot be the cause.
 func (n *Node) Refused(name string, bySibling bool) {
 	p := n.members.find(name)
 	isProof := bySibling || (p != nil && (p.contact.hungUp || p.SameHost(n.members.self.Peer)))
@@ -94,8 +97,8 @@ func (n *Node) Refused(name string, bySibling bool) {
 	case isProof || !n.quorum.isRequired():
 		n.Ended(name)
 	default:
-		// The end is likely but not proved. `highlander status` stops listing the node as missing, but grants
-		// still wait for the node's leases to expire.
+		// The node has probably ended, but there is no proof. `highlander status` stops listing the node as
+		// missing, but grants still wait for the node's leases to expire.
 		n.absences.noteEnded(name)
 	}
 }
@@ -123,9 +126,12 @@ func (n *Node) Heard(q Peer, clock int64) {
 	n.heardFrom(p)
 }
 
-// Referred reports the coordinator that another node has named in its greeting, when this node joins the
-// cluster through that other node. memberlist may not report a recently started coordinator yet. If the other
-// node then ended, this node might know no older node, and would become a second coordinator (rule Announce).
+// Referred tells this node who the coordinator is. When this node joins the cluster through another node,
+// that node names the coordinator in its greeting (rule Announce).
+//
+// memberlist alone is not enough, because it takes a while to report a coordinator that has just started. If
+// the other node ended during that time, this node could believe itself the oldest node, and become a second
+// coordinator.
 func (n *Node) Referred(coordinator Peer) { n.members.learn(coordinator, n.clock.now) }
 
 func (n *Node) heardFrom(p *peer) {
@@ -154,17 +160,19 @@ func (n *Node) Accepted(name string) {
 func (n *Node) Starved() { n.detector.noteStarved(n.clock.now) }
 
 // Idled reports that the driver has not run for the given time. A pause of over a second is a stall, during
-// which other nodes may have taken over this node's leases. So this node leaves its group, which makes it lose
-// a conflict with a new holder. It rejoins when a message on one of its streams shows that the sender has not
-// timed it out (rule Stall).
+// which other nodes may have taken over this node's leases.
+//
+// After a stall, this node leaves its group. A holder without a group loses a conflict against a holder in a
+// group, so the new holders keep their leases. This node rejoins its group when a message on one of its
+// streams shows that the sender has not timed this node out (rule Stall).
 func (n *Node) Idled(pause time.Duration) {
 	if pause > n.detector.timeout {
 		n.outsiders.noteCutOff()
 	}
 	switch n.detector.notePause(pause, n.members.peers, n.clock.now) {
 	case shortStall:
-		// Keep the streams open, but do not trust a stream until a new message shows that the other end has
-		// kept it open too.
+		// Keep the streams open. The coordinator may have timed this node out during the stall, so hold back
+		// its messages until one arrives that was sent after the stall.
 		n.upstream.startBacklog(n.Clock(), n.groups.own())
 		n.groups.remove(n.members.self)
 		// Ask the followers to resend their claims, unless a follower has yet to answer an earlier request.
@@ -197,7 +205,7 @@ func (n *Node) checkPeers() {
 			n.ready.Slow = append(n.ready.Slow, p.Peer)
 		}
 		if recovered {
-			// p was skipped while it was slow, so decide again on the ids that it claims.
+			// A slow peer is not granted ids. p is no longer slow, so decide again on the ids that it claims.
 			n.list.reconsider(p)
 		}
 
@@ -236,8 +244,10 @@ func (n *Node) timeOut(p *peer) {
 }
 
 // dropPeer cleans up after a peer is gone: it takes the peer out of its group, closes its stream, and removes
-// its claims. contactAt is the time until which the peer may have extended the leases of outsiders by
-// answering their pings.
+// its claims.
+//
+// contactAt is the latest time at which the peer is assumed to have answered a ping from an outsider. Such an
+// answer extends the outsider's leases, so grants have to wait longer.
 func (n *Node) dropPeer(p *peer, contactAt time.Duration) {
 	n.outsiders.noteLost(p, contactAt, !slices.ContainsFunc(n.members.present(), p.SameHost))
 	n.groups.remove(p)

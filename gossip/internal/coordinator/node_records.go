@@ -8,14 +8,14 @@ import (
 
 // This file routes records between the list, the table and the streams.
 
-// updateRecord updates the record of an id to match the list. The coordinator must know the claims of all
-// nodes.
+// updateRecord updates the record of an id to match the list. Call it only on a coordinator that knows the
+// claims of all nodes.
 func (n *Node) updateRecord(id string) {
 	n.history.reconcile(id, n.list.holderOf(id), &n.members, n.clock)
 }
 
-// updateRecords does what updateRecord does for the next PageSize changed records of the table. The
-// coordinator must know the claims of all nodes.
+// updateRecords updates the next PageSize changed records of the table to match the list. Call it only on a
+// coordinator that knows the claims of all nodes.
 func (n *Node) updateRecords() {
 	// A node that has loaded its state folder, but has neither followers nor claims yet, may still be looking
 	// for its cluster. The leases recorded in the folder may still be running in that cluster, so do not
@@ -26,8 +26,8 @@ func (n *Node) updateRecords() {
 	}
 }
 
-// Forget marks an id as forgotten, which drops its history. It fails if the id has a holder. Call it only
-// while the ok result of Holders is true.
+// Forget marks an id as forgotten, which drops its history. It fails if the id has a holder. Call it only on
+// a coordinator whose list is complete, that is, while Holders returns ok.
 func (n *Node) Forget(id string) error {
 	if holder := n.list.holderOf(id); holder != nil {
 		return fmt.Errorf("%w by %s", highlander.ErrHeld, holder.peer.Name)
@@ -61,9 +61,9 @@ func (n *Node) sendFeed(s Stream, f *feed, budget int) {
 	}
 }
 
-// uploadCheckpoints sends all checkpoints in this node's table on stream s, and then sets Message.Uploaded to
-// mark the end. A follower does this on each new stream (rule Upload), and the coordinator does it for a new
-// node (rule Copy on join).
+// uploadCheckpoints sends all checkpoints in this node's table on stream s, followed by a message with
+// Uploaded set. A follower uploads to the coordinator on each new stream (rule Upload). The coordinator
+// uploads to each node that is new to the cluster (rule Copy on join).
 func (n *Node) uploadCheckpoints(s Stream) {
 	for records := range n.table.checkpointBatches {
 		n.send(s, Message{Records: records})
@@ -92,8 +92,9 @@ func (n *Node) reloadOutdated(from *peer, m Message) {
 	for _, r := range m.Records {
 		id, _ := parseRecordID(r.ID)
 		holder, isNewer := n.list.holderOf(id), r.Checkpoint.compare(n.table.get(r.ID).Checkpoint) > 0
-		// A checkpoint with a higher token than the holder's comes from the other side of a netsplit. In that
-		// case the holder keeps its lease, gets a new token, and saves its own checkpoint again.
+		// Do not ask for a release if the checkpoint has a higher token than the holder. Such a checkpoint
+		// comes from the other side of a netsplit. The holder then keeps its lease, gets a new token, and
+		// saves its own checkpoint again.
 		if holder != nil && isNewer && r.Checkpoint.Token < holder.Token {
 			n.sendClaim(holder.peer, Claim{Number: holder.Number, Move: true})
 		}

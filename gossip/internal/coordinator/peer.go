@@ -10,16 +10,19 @@ import (
 )
 
 // peer is what this node knows about one node, which may be this node itself. The parts of Node share the
-// peers, but each field is written by only one part.
+// peers, but a field that is owned by a part is written only by that part.
 type peer struct {
 	// Owned by members.
 	Peer
-	presence   presence
-	since      time.Duration // when presence last changed
-	ended      bool          // the peer is gone because its process has ended, not because it timed out
-	left       bool          // the peer has shut down cleanly; never reset, because a restarted process gets a new name
-	arrivedAt  time.Duration // when this node first learnt of the peer, or when the peer last returned after being gone
-	hostDeaths int           // how often nodes on the peer's host died shortly before the peer arrived
+	presence  presence
+	since     time.Duration // when presence last changed
+	ended     bool          // the peer is gone because its process has ended, not because it timed out
+	left      bool          // the peer has shut down cleanly; never reset, because a restarted process gets a new name
+	arrivedAt time.Duration // when this node first learnt of the peer, or when the peer last returned after being gone
+
+	// hostDeaths counts the deaths on the peer's host within placement.FlapMemory before arrivedAt. The
+	// higher the count, the longer the rebalancer waits before it spreads ids to the peer.
+	hostDeaths int
 
 	// Any part may change these two fields, but only by calling their methods.
 	contact  contact  // the failure detector's state
@@ -30,7 +33,7 @@ type peer struct {
 
 	// Owned by the list.
 	claims map[uint64]*claim // by number
-	load   placement.Load    // the sum of claim.load over all claims; see claim.update
+	load   placement.Load    // the total load of these claims; claim.update keeps it current
 
 	// Owned by the rebalancer.
 	movingLoad  placement.Load // the change of load that the moves in progress will cause
@@ -47,14 +50,15 @@ func (p *peer) isReplica() bool {
 	return p.follower.isConnected() && p.follower.generation == extended && !p.contact.slow
 }
 
-// storesRecords reports whether the peer is not gone, and has followed this node with a release that stores
-// records. Unlike isReplica, it is also true while the peer is slow or disconnected.
+// storesRecords reports whether the peer can store a copy of a save: it is not gone, it has connected to this
+// node as a follower, and its release stores records. Unlike isReplica, it is also true while the peer is
+// slow or disconnected.
 func (p *peer) storesRecords() bool { return p.presence != gone && p.follower.generation == extended }
 
 func (p *peer) owesUpload() bool { return p.storesRecords() && !p.follower.uploaded }
 
-// owesHello reports whether the peer has been asked to resend its claims and can be expected to answer soon,
-// because it is connected and not slow.
+// owesHello reports whether this node has asked the peer to resend its claims, and still expects the reply.
+// No reply is expected from a peer that is disconnected or slow.
 func (p *peer) owesHello() bool {
 	return p.follower.isConnected() && p.follower.hellosDue > 0 && !p.contact.slow
 }

@@ -15,16 +15,15 @@ import (
 //
 // On the other side, outsiders.stoppedBy computes the time of the last step.
 type quorum struct {
-	size    int           // Peer.Quorum of this node
-	timeout time.Duration // see PeerTimeout
+	size    int           // how many hosts this node must reach, including its own
+	timeout time.Duration // how long an answered ping counts; normally PeerTimeout
 
 	reached int // how many hosts this node reached at the last count, including its own
 
-	// A period is a stretch of time during which this node reaches its quorum without a gap. The node's leases
-	// lapse when the period ends. The field until is the end of the latest period; new answers postpone it,
-	// and it never moves back.
-	until    time.Duration
-	inPeriod bool // a period has begun, and endPeriod has not ended it yet
+	// A period is a stretch of time during which this node reaches its quorum without a gap. The node's
+	// leases lapse when the period ends.
+	until    time.Duration // when the latest period ends; new answers postpone it, and it never moves back
+	inPeriod bool          // a period has begun, and endPeriod has not ended it yet
 }
 
 func newQuorum(size int, timeout time.Duration) quorum {
@@ -46,9 +45,11 @@ func (q *quorum) hasAllHosts(m *members) bool { return len(m.hosts()) >= 2*q.siz
 // quorum has answered within the last time-out.
 func (q *quorum) sustainsLeases() bool { return !q.isRequired() || q.inPeriod }
 
-// endPeriod ends the current period if its time is up, and reports whether it did. Call it before
-// quorum.count, which would extend the period. A node that was frozen may reach its quorum again on waking,
-// but its leases must lapse anyway.
+// endPeriod ends the period during which this node may keep its leases, if the period's time is up. It
+// reports whether it did so.
+//
+// Call it before quorum.count. A node that was frozen for longer than the time-out must lose its leases. If
+// it reached its quorum again on waking, count would extend the period and hide the gap.
 func (q *quorum) endPeriod(now time.Duration) bool {
 	if !q.inPeriod || now < q.until {
 		return false
@@ -78,12 +79,13 @@ func (q *quorum) count(m *members, now time.Duration) {
 }
 
 // areEnoughCopies reports whether a save may be confirmed once the nodes in storedBy have stored it. The save
-// must be on two hosts, so that it survives the loss of either. With a quorum it must be on a quorum of
-// hosts, so that every side that reaches a quorum includes a copy (rule Enough copies).
+// must be on two hosts, so that it survives the loss of either. If a quorum is configured, the save must be
+// on a quorum of hosts. Any two quorums share a host, so every later quorum then has a copy (rule Enough
+// copies).
 //
 // A host counts as a copy only when all its nodes, except slow nodes, have stored the save. Any single node
-// may be a short-lived process whose copy disappears with it (rule Host copy). Hosts with a state folder come
-// first: a host without a folder counts only if too few hosts have a folder.
+// may be a short-lived process whose copy disappears with it (rule Host copy). A host without a state folder
+// counts only if too few hosts have a folder.
 func (q *quorum) areEnoughCopies(storedBy []*peer, m *members) bool {
 	has := func(p *peer) bool { return slices.Contains(storedBy, p) }
 	canStore := func(p *peer) bool { return p == m.self || p.storesRecords() }
@@ -108,9 +110,9 @@ func (q *quorum) areEnoughCopies(storedBy []*peer, m *members) bool {
 		}
 	}
 
-	// Do not wait for more hosts than are able to store the save. Too few are able in two cases. If no quorum
-	// is configured, this host may be the only host. With a quorum, nodes of release 0.1 count towards the
-	// quorum but do not store records.
+	// In two cases, require no more copies than there are hosts that can store the save. First, a cluster
+	// without a quorum may consist of a single host. Second, the quorum may include nodes of release 0.1,
+	// which do not store records.
 	needed := max(2, q.size)
 	storesNothing := func(p *peer) bool { return p.presence != gone && p.follower.generation == basic }
 	if !q.isRequired() || q.isReached() && slices.ContainsFunc(m.peers, storesNothing) {

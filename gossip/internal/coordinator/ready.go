@@ -2,21 +2,28 @@ package coordinator
 
 // Ready lists what the driver must do. The driver must send the messages for each stream in order.
 type Ready struct {
-	Dial    []Dial
-	Send    []Send
-	Close   []Stream
-	Check   []Peer   // nodes to connect to and greet; report the outcome with Heard and Answered, Ended, or Refused
+	Dial  []Dial
+	Send  []Send
+	Close []Stream
+
+	// Check lists the nodes to connect to and greet. If a node answers, call Heard and Answered. Call Ended
+	// if it turns out to have exited, and Refused if its port refuses the connection.
+	Check []Peer
+
 	Ping    []Peer   // nodes to ping; report each answer with Answered
 	Slow    []Peer   // nodes that have just become slow: their machines accept connections, but they do not answer
 	Granted []Claim  // this node's leases that are new or have received a new token
 	Lost    []Claim  // leases that this node has lost to another node
-	Lapsed  []Claim  // leases lost with the quorum; stop each child, and then call Release
+	Lapsed  []Claim  // leases that this node has lost because it lost its quorum; stop each child, then call Release
 	Moved   []Claim  // leases that this node is asked to release, so that another node gets them
 	Results []Result // the outcomes of Load and Save
 	Notes   []Note   // notes to deliver to this node's leases
 
-	Write          *Write   // what to write to the state folder, or nil
-	MissingFolders []string // the state folders that Load and Save wait for; set only when the wait begins
+	Write *Write // what to write to the state folder, or nil
+
+	// MissingFolders names the state folders that Load and Save wait for after a restart of all nodes. The
+	// driver logs them. They are reported in one Ready only, when the wait begins.
+	MissingFolders []string
 }
 
 // closeStream asks the driver to close a stream. It does nothing if s is zero.

@@ -7,13 +7,15 @@ import (
 	"highlander/internal/hooks"
 )
 
-// An id can have a second checkpoint, in hooks.JobSlot, which records the runs of a scheduled job. It is
-// stored in a separate Record, so that nodes of release 0.2, which know only one checkpoint per Record, still
-// store and replicate it (rule Job record). That Record contains no lease and no history, so Inspect does not
-// list it as an id, whichever release the coordinator runs.
+// An id can have two checkpoints, each in its own slot. hooks.MainSlot contains what the child saves, and
+// hooks.JobSlot contains the job checkpoint, which records the runs of a scheduled job.
+//
+// Nodes of release 0.2 know only one checkpoint per Record. The job checkpoint is therefore stored in a
+// separate Record, which those nodes can store and replicate (rule Job record). That Record contains no lease
+// and no history, so no release lists it as an id in Inspect.
 
-// jobSuffix is appended to an id to form the Record.ID of its job checkpoint. The result cannot collide with
-// an id, because valid ids contain no control characters.
+// jobSuffix is appended to an id to form the Record.ID for the checkpoint in hooks.JobSlot. The result cannot
+// collide with an id, because valid ids contain no control characters.
 const jobSuffix = "\x00job"
 
 // recordID returns the ID of the record that stores an id's checkpoint in the given slot.
@@ -32,13 +34,14 @@ func parseRecordID(recordID string) (id string, slot hooks.Slot) {
 	return recordID, hooks.MainSlot
 }
 
-// checkpointRecord returns a Record that contains only an id's checkpoint in the given slot.
+// checkpointRecord returns a Record that contains only a checkpoint. slot says whether that is the id's main
+// checkpoint or its job checkpoint.
 func checkpointRecord(id string, slot hooks.Slot, checkpoint Checkpoint) Record {
 	r := Record{ID: recordID(id, slot), Checkpoint: checkpoint}
 	if slot == hooks.JobSlot {
-		// A node of release 0.2 treats this record as an id without a holder. When it has too many such ids,
-		// it evicts those with the oldest changes. ForgottenAt counts as a change, so the maximum time makes
-		// that node evict this record last.
+		// Keep nodes of release 0.2 from evicting this record early. They mistake it for an id without a
+		// holder, and when they have too many such ids, they evict the least recently changed. They treat
+		// ForgottenAt as the time of a change, so the maximum value makes them evict this record last.
 		r.ForgottenAt = math.MaxInt64
 	}
 	return r
