@@ -13,23 +13,23 @@ import (
 // may also be the cause of the silence: while it is starved of CPU time or file descriptors, it cannot trust
 // its own time-outs (rule Starved).
 type detector struct {
-	timeout   time.Duration // see PeerTimeout
+	timeout   time.Duration // PeerTimeout, except in tests
 	patience  time.Duration // Peer.Patience of this node
 	starvedAt time.Duration // when this process was last starved of CPU time or descriptors, or woke from a stall
 }
 
 // contact is the detector's state for one peer: its timers, and its last signs of life.
 type contact struct {
-	// The starts of the answer timer and the claims timer: when this node began to wait for the peer's answer
-	// to a check, and for the peer's claims. Every Ready restarts a timer unless this node is waiting for
-	// that answer or those claims.
+	// answerDueSince is when this node began to wait for the peer to answer a check, and claimsDueSince is when
+	// it began to wait for the peer's claims. The time-outs count from these times. While this node is not
+	// waiting, each call of Node.Ready resets the field to the current time.
 	answerDueSince time.Duration
 	claimsDueSince time.Duration
 
 	// The last signs of life.
 	contactAt     time.Duration // when anything last arrived from the peer
 	reachedAt     time.Duration // when this node sent the newest ping or check that the peer has answered
-	acceptedAt    time.Duration // when the driver last reported an open connection for a check, with no answer yet
+	acceptedAt    time.Duration // when a check of the peer was last seen to be connected but unanswered
 	lastMessageAt time.Duration // when the peer's last message arrived on a stream; zero if none has
 
 	// hungUp is true if the peer's kernel has closed its stream (see Node.HungUp). The next greeting or
@@ -64,8 +64,8 @@ func (c *contact) noteAnswer(askedAt, now time.Duration) {
 	c.contactAt, c.reachedAt = now, max(c.reachedAt, askedAt)
 }
 
-// inheritAnswer takes over reachedAt from a sibling that is gone, if the sibling's time is later. The
-// sibling's last answer then keeps their host counted towards this node's quorum.
+// inheritAnswer copies reachedAt from a sibling that is gone, if the sibling's time is later. Their host thus
+// still counts as reached for this node's quorum, even if only the sibling had answered.
 func (c *contact) inheritAnswer(sibling *contact) {
 	c.reachedAt = max(c.reachedAt, sibling.reachedAt)
 }
@@ -129,10 +129,10 @@ func (d *detector) mustCheck(p *peer, m *members, coordinatorAnswered bool, now 
 	return isUnlisted && now-p.since > d.timeout
 }
 
-// probe returns the nodes of another host to ping and to check, so that the host keeps counting towards this
-// node's quorum (rule Reach). Normally this node pings one node of the host twice a second, and pings all of
-// them only if the answer is late. rank is the result of members.rankOnHost; it makes this node and its
-// siblings ping different nodes.
+// probe returns which nodes of another host to ping and to check now. This node needs their answers to count
+// the host in its quorum (rule Reach). Normally it pings one node of the host twice a second, and pings all of
+// them only if the answer is late. rank is the number of older nodes on this node's own host. It selects the
+// one node to ping, so that this node and its siblings ping different nodes.
 //
 // If the host does not answer the pings, this node also checks it. A check can succeed where a ping fails: a
 // third node can relay it, and nodes of release 0.5 or earlier answer only checks.
@@ -152,13 +152,13 @@ func (d *detector) probe(host siblings, rank int, now time.Duration) (ping, chec
 	return nil, nil
 }
 
-// answerTime returns the time at which a peer counts as reached for the quorum, given its answer to a ping or
-// check. Normally that is askedAt, when the ping or check was sent, because the answer may have been delayed
-// in the network.
+// answerTime is called when a peer has answered a ping or check. It returns the time at which the peer counts
+// as reached for the quorum. Normally that is askedAt, when the ping or check was sent, because the answer may
+// have been delayed in the network.
 //
-// A starved node may read an answer seconds after sending the ping, and would lose its quorum although its
-// peers are healthy. On a starved node, answerTime therefore returns now. The risk is that its leases lapse
-// late: the delay of the answer is added to their lifetime.
+// A starved node may read an answer seconds after sending the ping. With askedAt, it would lose its quorum
+// although its peers are healthy. So on a starved node the result is now, unless the answer took a whole
+// time-out or longer. The price is that the node's leases may lapse late, by as long as the answer took.
 func (d *detector) answerTime(askedAt, now time.Duration) time.Duration {
 	if d.isStarved(now) && now-askedAt < d.timeout {
 		return now
@@ -166,8 +166,8 @@ func (d *detector) answerTime(askedAt, now time.Duration) time.Duration {
 	return askedAt
 }
 
-// updateSlow recomputes whether p is slow. report is true if p must now be listed in Ready.Slow, which
-// happens once per slow period. recovered is true if p was slow until this call.
+// updateSlow recomputes whether p is slow. report is true if the caller must add p to Ready.Slow; p is reported
+// once each time it becomes slow. recovered is true if p was slow before this call and no longer is.
 func (d *detector) updateSlow(p *peer, isChecked bool, now time.Duration) (report, recovered bool) {
 	c := &p.contact
 	wasSlow := c.slow
@@ -192,7 +192,7 @@ func (d *detector) isAccepting(p *peer, now time.Duration) bool {
 
 func (d *detector) patienceWith(q Peer) time.Duration { return cmp.Or(q.Patience, d.patience) }
 
-// wasSlow reports whether p is slow or has been slow recently, that is, within the length of p's patience.
+// wasSlow reports whether p is slow now, or was slow no longer than p's patience ago.
 func (d *detector) wasSlow(p *peer, now time.Duration) bool {
 	return now-p.contact.slowAt <= d.patienceWith(p.Peer)
 }
@@ -210,8 +210,8 @@ func (d *detector) hasTimedOut(p *peer, m *members, now time.Duration) bool {
 
 	isStarved := d.isStarved(now)
 	if isStarved {
-		// If memberlist reports p alive and no node has a stream open to this node, the fault probably lies
-		// with this starved node. Do not time p out.
+		// This node is starved. If it has no followers and memberlist reports p alive, this node is probably
+		// the cause of the silence, so do not time p out.
 		if p.presence == listed && !m.hasFollowers() {
 			return false
 		}

@@ -9,8 +9,11 @@ import "slices"
 // when the coordinator has processed its claims. The coordinator joins its own group when a follower joins,
 // or when it grants a lease. A node that is new or has stalled is in no group, and its peer.group is empty.
 type groups struct {
-	self      *peer
-	newcomers []Peer // the nodes that have submitted all their claims, as in a Hello, since groups.merge last ran
+	self *peer
+
+	// newcomers are the nodes that have sent a Hello since groups.merge last ran. This node also adds itself
+	// when it becomes the coordinator.
+	newcomers []Peer
 }
 
 // own returns the name of this node's group, or "" if it is in no group.
@@ -29,8 +32,8 @@ func (g *groups) remove(p *peer) { p.group = "" }
 // isForeign reports whether the sender of a Hello is in a group other than this node's. h may be nil.
 func (g *groups) isForeign(h *Hello) bool { return h != nil && h.Group != "" && h.Group != g.own() }
 
-// admit sets p's group after a Hello from p on stream s. The argument stated is Hello.Group. Call admit
-// before followers.attach, because admit needs p's previous stream.
+// admit sets p's group after p has sent a Hello on stream s. stated is the group that p names in that Hello.
+// admit looks at p's previous stream, so call it before followers.attach replaces that stream.
 func (g *groups) admit(p *peer, s Stream, stated string) {
 	followsSelf := stated == g.self.Name
 	switch {
@@ -79,22 +82,23 @@ func (g *groups) sizes(m *members) (sizes map[string]int, complete bool) {
 	}
 	delete(sizes, "")
 
-	// If the claims of a slow node are unknown, the list is complete only if there is a single group. When
-	// groups meet, the slow node may have been in either group, and its leases need new tokens, so grants
-	// must wait for it.
+	// The coordinator may go on without the claims of a slow node only if there is a single group. If several
+	// groups are meeting, it does not know which of them the slow node was in. All leases then need new tokens
+	// too, including the slow node's. So the list is incomplete until that node has sent its claims.
 	return sizes, allKnown || len(sizes) == 1
 }
 
-// canDecideWithout reports whether the coordinator may grant ids before p has resent its claims. That is
-// allowed if p is slow, and both p and the coordinator are in the coordinator's group. This coordinator has
-// then granted all of p's leases, so they are already on its list (rule Skip slow).
+// canDecideWithout reports whether the coordinator is allowed to grant ids before p has resent its claims. That
+// is allowed if p is slow and is in the coordinator's group. The coordinator has then granted all of p's leases
+// itself, so they are already on its list (rule Skip slow). It is not allowed while the coordinator is outside
+// its own group, for example after a stall.
 func (g *groups) canDecideWithout(p *peer) bool {
 	return p.contact.slow && g.leads(p) && g.leads(g.self)
 }
 
-// merge puts all connected followers into this node's group, and returns the message that announces this to
-// them. The message also names the nodes in g.newcomers. If a follower becomes the next coordinator, it then
-// knows those nodes and waits for their claims (rule Announce).
+// merge puts all connected followers into this node's group, and returns the message that tells them so. The
+// message also names the nodes in g.newcomers. A follower that later becomes the coordinator then knows that it
+// must wait for the claims of those nodes (rule Announce).
 func (g *groups) merge(peers []*peer) Message {
 	for _, p := range peers {
 		if p.follower.isConnected() {

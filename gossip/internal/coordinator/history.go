@@ -14,9 +14,9 @@ type history struct {
 
 	reconciledUpTo uint64 // reconcilePage has handled the table's changes up to this sequence number
 
-	// restoredUpTo is the cluster time of the last write to the state folder before this node started.
-	// guessEnd uses it as the end of the leases that were loaded from the folder. Without a folder it is
-	// math.MinInt64.
+	// restoredUpTo is the cluster time of the last write to the state folder before this node started, or
+	// math.MinInt64 if there is no folder. If the folder shows a lease as running and its holder is unknown,
+	// guessEnd assumes that the lease ended at this time.
 	restoredUpTo int64
 }
 
@@ -113,7 +113,8 @@ func (h *history) guessEnd(last LastLease, p *peer, clk clock) End {
 	return End{Node: last.Node, Won: last.Won, Time: max(at, last.Stamp), Reason: reason, Guessed: true}
 }
 
-// forget marks the record of a free id as forgotten. The caller must reconcile the record first.
+// forget discards the last lease and the history of a free id. It sets Record.ForgottenAt, so that merging an
+// older copy of the record cannot bring them back. The caller must reconcile the record first.
 func (h *history) forget(id string, clk clock) error {
 	r := h.table.get(id)
 	if len(r.Ends) == 0 && r.ForgottenAt == 0 {
@@ -139,8 +140,8 @@ func (h *history) ends(id string, holder *claim) (ends []highlander.LeaseEnd) {
 // line for the id. The caller must reconcile the id's record first.
 func (h *history) vacancyFor(next *claim, m *members, clk clock) vacancy {
 	r := h.table.get(next.ID)
-	// The record may not show the previous lease. So assume that the previous child needs at least as long to
-	// stop as the new claim states for its own child.
+	// The previous lease may be missing from the record, and its time to stop is then unknown. So allow the
+	// previous child at least the time to stop that the new claim states.
 	v := vacancy{record: r, since: longAgo, stopWithin: max(r.Last.StopWithin, next.StopWithin)}
 	if len(r.Ends) == 0 {
 		return v

@@ -36,9 +36,9 @@ func CountHosts(nodes []Peer) int {
 // numberHosts assigns a host number to each node, counting from zero in order of first appearance. SameHost
 // is not transitive, so two nodes get the same number if any chain of SameHost pairs connects them.
 //
-// Two nodes with the same address and port also get the same number. They are the processes before and after
-// a restart. Until the old process is known to have ended, their host would otherwise count twice towards a
-// quorum.
+// Two nodes with the same address and port also get the same number, because one is a restart of the other. The
+// old process remains a member until it is known to have ended, and their host must not count twice for a
+// quorum in the meantime.
 func numberHosts(nodes []Peer) (hostOf []int, count int) {
 	sets := newDisjointSets(len(nodes))
 	byName, byID, byIP, byAddr := map[string]int{}, map[string]int{}, map[string]int{}, map[string]int{}

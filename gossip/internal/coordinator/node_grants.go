@@ -36,8 +36,8 @@ func (n *Node) updateClaim(p *peer, c Claim) {
 	}
 }
 
-// hasCompleteList reports whether this node is the coordinator, knows the leases of all nodes, and has no
-// changes of claims left that decide has yet to process.
+// hasCompleteList reports whether this node is the coordinator and its list is up to date: the list contains
+// the leases of all nodes, and decide has processed every change to it.
 func (n *Node) hasCompleteList() bool {
 	if !n.members.isCoordinator() || n.list.hasChanges() {
 		return false
@@ -78,7 +78,8 @@ func (n *Node) mergeGroups() {
 // chooseHolder resolves a conflict between the holders of an id, or grants the id if it is free.
 func (n *Node) chooseHolder(e *entry, groupSizes map[string]int) {
 	if e.awaitsHolderClaims() {
-		// Decide later, when the holder has resent its claims. Its Hello marks the id as changed again.
+		// Decide later. When the holder resends its claims, the entry is marked as changed, and decide calls
+		// chooseHolder again.
 		return
 	}
 
@@ -121,9 +122,9 @@ func (n *Node) mayGrant(c *claim) bool {
 	return !n.areGrantsBlocked() && n.clock.now >= n.stoppedBy(c)
 }
 
-// stoppedBy returns the time by which all nodes outside this side of a netsplit must have stopped their
-// children for the free id that the claim c waits for. If no quorum is configured, such a node never stops its
-// child, so waiting is pointless and the result is longAgo.
+// stoppedBy returns the earliest safe time to grant the free id that the claim c waits for. By that time, a
+// holder on the other side of a netsplit must have stopped its child. If no quorum is configured, such a holder
+// never stops its child, so waiting is pointless and the result is longAgo.
 func (n *Node) stoppedBy(c *claim) time.Duration {
 	if !n.quorum.isRequired() {
 		return longAgo
@@ -185,7 +186,8 @@ func (n *Node) AskToMove(id string, wonAt int64, toNode string) (refused string)
 	return ""
 }
 
-// SendNote sends text, as a Note, to the holder of an id. Call it only while the ok result of Holders is true.
+// SendNote sends text to the holder of an id. Call it only on a coordinator whose list is up to date, that is,
+// while Holders returns true for ok.
 func (n *Node) SendNote(id, text string, nonce uint32) error {
 	holder := n.list.holderOf(id)
 	if holder == nil {

@@ -19,10 +19,10 @@ func (n *Node) Closed(s Stream) {
 	}
 }
 
-// HungUp reports that a stream has reached EOF although the node at the other end had not announced that it
-// would close the stream. The kernel closes a stream in this way when its process exits, whereas a firewall
-// can only reset the stream. So a hang-up is evidence that the process has died (rule Refusal). Call HungUp
-// before Closed, and never for a stream that a third node relays.
+// HungUp reports that a stream has reached EOF without a warning from the node at the other end. When a process
+// exits, the kernel closes its streams in this way. A firewall cannot cause an EOF, because it can only reset a
+// stream. So a hang-up is evidence that the other process has died (rule Refusal). Call HungUp before Closed,
+// and never for a stream that a third node relays.
 func (n *Node) HungUp(s Stream) {
 	if p := n.peerOn(s); p != nil {
 		p.contact.noteHungUp()
@@ -54,8 +54,8 @@ func (n *Node) Receive(s Stream, m Message) {
 	n.clock.catchUp(m.Clock)
 	for _, q := range m.Peers {
 		if m.Contacts.find(q.Name).Missing {
-			// Skip a node that the sender has timed out. The sender names it only for the benefit of
-			// coordinators of earlier releases: see possibleHolders.
+			// Skip a node that the sender has timed out. The sender includes it in Peers only because a
+			// coordinator of release 0.5 or earlier does not read Contacts.
 			continue
 		}
 		p := n.members.learn(q, n.clock.now)
@@ -134,9 +134,9 @@ func (n *Node) sayHello() {
 }
 
 // possibleHolders returns the nodes to name in a Hello, so that the coordinator waits for their claims. These
-// are all nodes that are not gone, even nodes that this node knows only from the messages of others. The
-// previous coordinator announced each new node, but a coordinator that has just joined has missed those
-// announcements (rule Announce).
+// are all nodes that are not gone, including those that this node knows only from the messages of others. A
+// coordinator that has just joined the cluster may have no other way to learn of them in time, because its
+// predecessor announced them before it joined (rule Announce).
 //
 // With a quorum, the result also includes the nodes that have recently timed out. Message.Contacts reports
 // them too, but a coordinator of release 0.5 or earlier ignores that field.
@@ -156,8 +156,9 @@ func (n *Node) SetHint(text string) {
 	}
 }
 
-// receiveUpstream handles a message from the coordinator. If this node has stalled, the coordinator's messages
-// may be stale, so they are held back until a message arrives that was sent after the stall: see backlog.
+// receiveUpstream handles a message from the coordinator. After this node has stalled, the messages that it
+// reads may be stale. receiveUpstream then collects them in a backlog, and applies them only when a message
+// arrives that was sent after the stall.
 func (n *Node) receiveUpstream(m Message) {
 	n.upstream.noteAnswer()
 	n.heardFrom(n.members.coordinator)
@@ -227,9 +228,10 @@ func (n *Node) receiveHello(s Stream, m Message) {
 	}
 	n.setClaims(p, m.Claims)
 
-	// A node that is new to the cluster normally has neither a group nor claims. But a node with a HostID
-	// shares its host with siblings, and may already have formed a group with new siblings. So such a node
-	// counts as new until it sets Message.Resumed, which says that its cluster serves loads and saves.
+	// A node that is new to the cluster needs all checkpoints. Normally it can be recognized by having neither
+	// a group nor claims. That test fails for a node that shares its host (it has a HostID), because it meets
+	// its siblings first and may have formed a group with them. Such a node counts as new until it sets
+	// Message.Resumed, which means that it is ready for loads and saves.
 	isNewNode := m.Hello.Group == "" && len(m.Claims) == 0 || p.HostID != "" && !m.Resumed
 	n.answerHello(p, isNewStream && isNewNode)
 }
@@ -282,13 +284,13 @@ func (n *Node) receiveFromFollower(p *peer, m Message) {
 	}
 }
 
-// recheckNamedPeer handles a peer p that a Hello from another group has named. p may have joined that group,
-// even during a netsplit too short to be noticed here, so the coordinator waits for p to send its claims
-// again (rule Conflict).
+// recheckNamedPeer is called when a node of another group names the peer p in its Hello. p may have joined that
+// group, even during a netsplit that was too short for this node to notice. So the coordinator waits for a new
+// Hello from p, which states p's group and claims (rule Conflict).
 //
-// isRepetition is true if the sender's previous Hello named p too. In that case, a peer that is gone is not
-// waited for again. Without this exception, a dead peer would cause a loop: its time-out triggers new Hellos,
-// the Hellos name the peer again, and the peer times out again. The groups could not merge during that loop.
+// isRepetition is true if the sender also named p in its previous Hello. If p is gone, the coordinator then
+// does not wait for it again. Otherwise a dead peer would keep the groups from merging forever: its time-out
+// would trigger new Hellos, those Hellos would name it again, and it would time out again.
 func (n *Node) recheckNamedPeer(p *peer, isRepetition bool) {
 	switch {
 	case p.presence == gone && !isRepetition:
@@ -308,7 +310,8 @@ func (n *Node) askAllForClaims() {
 }
 
 func (n *Node) askForClaims(p *peer) {
-	// Give p the full time to answer, unless p is slow: restarting its timer would then extend its patience.
+	// Restart the timer, so that p has the full time to answer. A slow peer keeps its running timer, because
+	// each request would otherwise postpone its time-out.
 	if !p.contact.slow {
 		p.contact.resetAnswerTimer(n.clock.now)
 	}

@@ -10,18 +10,21 @@ import (
 // ownRequests tracks the loads and saves of this node's leases. A request stays pending until its Result is
 // reported, and is resent whenever the stream, the coordinator or the lease's token changes.
 type ownRequests struct {
-	byClaim map[uint64]*leaseRequests // by claim number; added at a lease's first request, deleted at its end
-	lastSeq uint64                    // the Seq of the newest request
+	// byClaim maps the claim number of a lease to its requests. The lease's first request adds the element, and
+	// the end of the lease deletes it.
+	byClaim map[uint64]*leaseRequests
+
+	lastSeq uint64 // the Seq of the newest request
 }
 
 // leaseRequests holds the pending requests of one lease, and its latest checkpoint in each slot.
 type leaseRequests struct {
-	pending []Request // in the order in which to submit them
+	pending []Request // sorted in the order in which they must be sent to the coordinator
 	latest  [hooks.NumSlots]ownCheckpoint
 }
 
-// ownCheckpoint is the data that a lease last saved in a slot. If the lease has not saved yet, it is the data
-// that the lease first loaded. The lease saves this data again when it gets a new token.
+// ownCheckpoint is a holder's copy of one of its checkpoints: the data that it last saved or, if it has not
+// saved yet, the data that it first loaded. The holder saves this data again when its lease gets a new token.
 type ownCheckpoint struct {
 	seq  uint64 // the Seq of that save or load; zero if the lease has not used the slot
 	data []byte
@@ -92,7 +95,8 @@ func (l *leaseRequests) completeLoad(r Request, data []byte) {
 	l.remove(r.Seq)
 }
 
-// saveAgain queues a save of the lease's latest checkpoint in each slot, ahead of the pending requests.
+// saveAgain queues a new save of each checkpoint that the lease has loaded or saved. These saves go to the
+// front of the pending requests.
 func (l *leaseRequests) saveAgain(number uint64) {
 	for slot := range hooks.NumSlots {
 		if own := l.latest[slot]; own.seq != 0 {

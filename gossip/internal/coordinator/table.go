@@ -20,14 +20,17 @@ type table struct {
 	checkpoints map[string]*row // the subset of rows that contain a checkpoint
 	log         []change        // sorted by seq
 	seq         uint64          // the sequence number of the newest change
-	evictAt     int             // the number of rows at which evict next scans the table
-	unwritten   *idQueue        // the changed records that no Write has taken yet; nil without a state folder
+	evictAt     int             // evict does nothing until the table has this many rows
+	unwritten   *idQueue        // the records still to be written to the state folder; nil without a folder
 }
 
 type row struct {
 	Record
-	seq  uint64 // the sequence number of the row's last change; zero once the row is evicted
-	from Stream // the stream that delivered this version, or zero; the row is not sent back on it
+	seq uint64 // the sequence number of the row's last change; zero once the row is evicted
+
+	// from is the stream on which this version of the record arrived, so the record need not be sent back on
+	// that stream. It is zero if this node produced the version itself, by a change or a merge.
+	from Stream
 }
 
 type change struct {
@@ -111,9 +114,9 @@ func (t *table) merge(record Record, from Stream) {
 	t.unwritten.add(r.ID)
 }
 
-// mergeQuietly is like merge, for a change that the node at the other end of stream s already knows, or learns
-// of from another message. If the table already contains the record, the change is not added to the log, and
-// so is not replicated needlessly.
+// mergeQuietly is like merge, but avoids replicating the change. Use it when the node at the other end of
+// stream s already knows the change, or will learn of it from another message. If the table has a row with the
+// record's ID, mergeQuietly updates the row without adding to the log. Otherwise it calls merge.
 func (t *table) mergeQuietly(record Record, s Stream) {
 	r := t.rows[record.ID]
 	if r == nil {
@@ -153,9 +156,10 @@ func (t *table) compact() {
 	}
 }
 
-// evict drops the longest-idle ids until at most MaxIdleIDs idle ids remain. An id is idle if no node holds it
-// or waits for it. The separate record with a job's checkpoint is dropped together with the main record of its
-// id. evict scans the whole table, so after each scan it waits until the table has grown by a tenth.
+// evict limits the number of idle ids to MaxIdleIDs, by dropping the ids that have been idle longest. An id is
+// idle if no node holds it or waits for it. Dropping an id also drops the separate record that stores its job
+// checkpoint. evict must scan the whole table, so after each scan it does nothing until the table has grown by
+// a tenth.
 func (t *table) evict(isClaimed func(id string) bool) {
 	if len(t.rows) < t.evictAt {
 		return
@@ -171,7 +175,8 @@ func (t *table) evict(isClaimed func(id string) bool) {
 		case r.isOpen() || isClaimed(id):
 		case slot == hooks.MainSlot:
 			idle = append(idle, idleID{id, r.changedAt()})
-		case t.rows[id] == nil: // a job's checkpoint without a main record is evicted first
+		case t.rows[id] == nil:
+			// This job checkpoint has no main record. Leave changedAt zero, so that it is evicted first.
 			idle = append(idle, idleID{id: id})
 		}
 	}
