@@ -19,7 +19,7 @@ func TestRemedyNamesARealCPULimit(t *testing.T) {
 	suite.Must(t, group.Add(os.Getpid()))
 
 	const want = "raise the CPU limit (0.05) or ttl"
-	s := &starvation{root: os.DirFS("/"), alternatives: "ttl"}
+	s := &starvation{root: os.DirFS("/"), alternatives: " or ttl"}
 	for end := time.Now().Add(suite.Timeout); s.remedy() != want; { // this loop uses up the CPU time
 		if time.Now().After(end) {
 			t.Fatalf("got the remedy %q, want %q", s.remedy(), want)

@@ -53,6 +53,7 @@ type Cluster interface {
 	URL() string
 	Server() string
 	Expect() int
+	HasQuorum() bool
 	Patience() time.Duration
 	InMemory() bool
 	IsOpenToHost() bool

@@ -56,13 +56,21 @@ type stall struct {
 
 // watchStarvation watches for stalls until the node is closed. advice is appended to the remedy.
 func (n *Node) watchStarvation(advice string) *starvation {
-	setting := "ttl"
-	if n.cfg.Cluster.Patience() != 0 {
-		setting = "patience"
-	}
-	s := &starvation{root: os.DirFS("/"), log: n.cfg.Log, alternatives: setting + advice}
+	s := &starvation{root: os.DirFS("/"), log: n.cfg.Log, alternatives: stallSetting(n.cfg.Cluster) + advice}
 	n.Go(s.watch)
 	return s
+}
+
+// stallSetting continues "raise the CPU limit" with the parameter of the URL that allows longer stalls.
+// With a quorum there is none, because the leases lapse after 4 s whatever the patience.
+func stallSetting(cluster Cluster) string {
+	switch {
+	case cluster.HasQuorum():
+		return ""
+	case cluster.Patience() != 0:
+		return " or patience"
+	}
+	return " or ttl"
 }
 
 func (s *starvation) watch(ctx context.Context) {
@@ -125,9 +133,9 @@ func (s *starvation) explain(cause, err error) error {
 
 func (s *starvation) remedy() string {
 	if cores := lowestReachedLimit(s.root); cores > 0 {
-		return fmt.Sprintf("raise the CPU limit (%.3g) or %s", cores, s.alternatives)
+		return fmt.Sprintf("raise the CPU limit (%.3g)%s", cores, s.alternatives)
 	}
-	return "raise the CPU share or " + s.alternatives
+	return "raise the CPU share" + s.alternatives
 }
 
 // readCPUWaits returns how long each thread of this process has been ready to run without a CPU, which

@@ -59,3 +59,26 @@ func TestStarvationNeedsAStallSpentWaitingForACPU(t *testing.T) {
 		})
 	}
 }
+
+// clusterSettings is a Cluster that has only a quorum and a patience.
+type clusterSettings struct {
+	Cluster
+	hasQuorum bool
+	patience  time.Duration
+}
+
+func (c clusterSettings) HasQuorum() bool         { return c.hasQuorum }
+func (c clusterSettings) Patience() time.Duration { return c.patience }
+
+func TestRemedyNamesOnlyASettingThatHelps(t *testing.T) {
+	for cluster, want := range map[clusterSettings]string{
+		{}:                          "raise the CPU share or ttl",
+		{patience: DefaultPatience}: "raise the CPU share or patience",
+		{patience: DefaultQuorumPatience, hasQuorum: true}: "raise the CPU share",
+	} {
+		s := &starvation{root: fstest.MapFS{}, alternatives: stallSetting(cluster)}
+		if got := s.remedy(); got != want {
+			t.Errorf("%+v: got %q, want %q", cluster, got, want)
+		}
+	}
+}

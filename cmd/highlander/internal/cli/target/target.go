@@ -91,13 +91,16 @@ func (c *Cluster) IsOpenToHost() bool {
 // Expect returns how many members an embedded cluster should have, or zero.
 func (c *Cluster) Expect() int { return c.gossip.Expect }
 
+// HasQuorum reports whether the cluster is embedded, and its URL sets a quorum.
+func (c *Cluster) HasQuorum() bool { return c.gossip.Quorum > 1 }
+
 // Patience returns how long the other nodes of an embedded cluster wait for this one. It is zero
 // on a server.
 func (c *Cluster) Patience() time.Duration { return c.gossip.Patience }
 
 // SetDefaultPatience sets the patience of an embedded cluster, unless the URL has one.
 func (c *Cluster) SetDefaultPatience(withoutQuorum, withQuorum time.Duration) {
-	if c.gossip.Quorum > 1 {
+	if c.HasQuorum() {
 		c.gossip.Patience = cmp.Or(c.gossip.Patience, withQuorum)
 	} else if c.server == nil {
 		c.gossip.Patience = cmp.Or(c.gossip.Patience, withoutQuorum)
