@@ -24,29 +24,35 @@ type Want struct {
 // claimTable changes the claim's state.
 type claim struct {
 	Want
-	number    ClaimID
-	id        *idState
-	since     Instant
-	inherited Instant // when the claim stops ranking last for earlier failures: see inheritDemotion
+	number ClaimID
+	id     *idState
+	since  Instant
+
+	// inherited is the time until which placement prefers other nodes for the id, because earlier processes
+	// on this host failed or died while they held it. inheritDemotion sets it.
+	inherited Instant
 
 	// These fields are set once the claim is granted.
 	token        uint64    // the fencing token; never decreases
-	ownEnd       Instant   // the lease's fixed end; zero while renewals of the session extend it
-	began        time.Time // when the lease began, as stored; used to find its entry in the history
+	ownEnd       Instant   // when the lease expires; zero while renewals of the session keep extending it
+	began        time.Time // the start time in the id's record; used to find the lease's entry in the history
 	probationEnd Instant
 	pinned       bool   // placement must not move the lease until Unpin
 	movedToken   uint64 // identifies the last move request delivered to the child (idValue.Move); 0 if none
 	condition    highlander.Condition
 	conditionAt  Instant // when the condition last changed
 	lastMessage  message
-	saves        uint64 // counts the lease's checkpoint saves: see checkpointValue.Number
+	saves        uint64 // counts the lease's checkpoint saves, to give each a sequence number
 
-	// These fields are set once the lease is lost. A lost lease gets a fixed ownEnd and is never renewed
-	// again.
+	// These fields are set once the lease is lost. From then on, ownEnd is set and renewals do not extend the
+	// lease.
 	stopping     bool // the child was told to stop
 	lostAt       Instant
 	disconnected bool // the lease was lost because the server did not confirm a renewal
-	extended     bool // rule Ride out was extending the lease when it was lost or released
+
+	// extended is true if this node was riding out an outage when it lost or released the lease. Another node
+	// may then have held the id at the same time.
+	extended bool
 }
 
 // pin keeps placement from moving the lease, and reports whether it succeeded. It fails if the child has
@@ -90,9 +96,10 @@ func (c *claim) setCondition(condition highlander.Condition, now Instant) {
 	c.condition, c.conditionAt = condition, now
 }
 
-// inheritDemotion makes a waiting claim rank last for a while if the id's history shows that the id's child
-// failed in earlier processes on this host. The claim remembers when that period ends, because the history is
-// short and newer entries push those failures out.
+// inheritDemotion makes placement prefer other nodes to this waiting claim for a while. It does so if the
+// id's history shows that earlier processes on this host failed, or died twice, while they held the id. The
+// claim remembers when that period ends, because the history is short and newer entries push the old entries
+// out.
 func (c *claim) inheritDemotion(node string, startedAt time.Time, clock clock) {
 	if c.Placement == (highlander.Placement{}) || !c.id.History.mentionsHostOf(node) {
 		return
@@ -104,7 +111,7 @@ func (c *claim) inheritDemotion(node string, startedAt time.Time, clock clock) {
 	}
 }
 
-// expiry returns the fixed end of the lease, or Never while renewals of the session extend the lease.
+// expiry returns when the lease expires, or Never while renewals of the session keep extending it.
 func (c *claim) expiry() Instant { return cmp.Or(c.ownEnd, Never) }
 
 // endReason returns why the lease has ended, for the history.

@@ -11,9 +11,9 @@ import (
 	"highlander/internal/placement"
 )
 
-// An id's record includes the condition of its child and a history of how its last leases ended. Neither
-// delays a hand-over, because a node stores them in a write that it makes anyway, or after the hand-over.
-// Safety must not depend on them, because a node of release 0.1 drops both when it rewrites the record.
+// An id's record includes the condition of its child and a history of how its last leases ended. Writing them
+// does not delay a hand-over: a node adds them to a write that it makes anyway, or writes them after the
+// hand-over. Safety must not depend on them, because Highlander 0.1 drops both when it rewrites the record.
 
 // conditionDelay is how long a holder waits before it writes a change of its child's condition. The holder
 // often releases the id right after such a change. Without the delay, the release would have to wait until
@@ -45,9 +45,9 @@ func (h history) mentionsHostOf(node string) bool {
 	return strings.Contains(string(h), nodename.Host(node)+"#") || strings.Contains(string(h), `\`) // a JSON escape could hide the name
 }
 
-// probation returns how long the next lease of the id is on probation, or zero if it is not. A lease is on
-// probation if the id's child has recently failed. Spreading counts such leases separately from healthy
-// leases: see placement.Probation.
+// probation returns how long the id's next lease is on probation because the id's child has recently failed,
+// or zero. Spreading balances the ids on probation separately from the healthy ids. Otherwise an id that
+// fails on one node after another would cause healthy ids to move.
 func (h history) probation() time.Duration {
 	if !strings.Contains(string(h), string(highlander.ReasonFailed)) && !strings.Contains(string(h), string(highlander.ReasonUnhealthy)) {
 		return 0 // fast path: most ids have no failures, and parsing would delay their hand-over
@@ -72,7 +72,8 @@ func (h history) amended(lost *endedLease) history {
 		ends = append(ends, lost.end)
 	case i < 0:
 	case lost.end.Reason == highlander.ReasonDied:
-		// Keep the guessed time. This node may have been frozen, and then knows only when it resumed.
+		// Correct only the reason, and keep the time that the other node guessed. If this node was frozen,
+		// lost.end.Time is only the time at which it woke up.
 		ends[i].Reason = highlander.ReasonDied
 	default:
 		ends[i] = lost.end
@@ -118,9 +119,9 @@ func (id *idState) amendedHistory() (_ history, isDue bool) {
 	return value.History, true
 }
 
-// inferredEnd guesses when and why the lease in the id's record ended. It is for a holder that is gone but
-// has not released the id. Such a holder has not necessarily died: during a clean shutdown, its session can
-// end before the release is stored, or just as another node hands it the id.
+// inferredEnd guesses when and why a lease ended, if its holder is gone but the id's record still names that
+// holder. The holder has not necessarily died. In a clean shutdown, its session can end before its release is
+// stored. Another node can also hand it the id while it shuts down.
 func (id *idState) inferredEnd(l liveness) highlander.LeaseEnd {
 	if id.isIdle() && id.Idle.End.Node != "" {
 		return id.Idle.End

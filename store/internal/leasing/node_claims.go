@@ -156,9 +156,9 @@ func (n *Node) renewLease(id *idState) Instant {
 	return next
 }
 
-// deliverMove reports a move request in the id's record to the driver, once per request. It holds the request
-// back as long as the next lease cannot begin, because stopping the child would then leave the id without a
-// running child.
+// deliverMove passes a move request from the id's record to the driver, which then stops the child. Each
+// request is delivered once. Delivery is postponed while the next lease cannot begin, because the id would be
+// left without a running child.
 func (n *Node) deliverMove(id *idState) Instant {
 	c := id.lease
 	switch pausedUntil := max(n.pause.until, id.pausedUntil); {
@@ -179,9 +179,9 @@ func (n *Node) deliverMove(id *idState) Instant {
 	return Never
 }
 
-// awaitStop handles a lease whose child was told to stop. The lease normally remains until the child returns
-// and the driver calls Release. awaitStop ends the lease earlier only if the lease has expired and the record
-// no longer names this node as the holder.
+// awaitStop handles a lease whose child was told to stop. Normally this node keeps the lease in id.lease
+// until the child returns and the driver calls Release. If the record no longer names this node as the
+// holder, awaitStop waits for the child only until the lease expires.
 func (n *Node) awaitStop(id *idState) Instant {
 	if id.holder == n.own.current {
 		return Never

@@ -29,9 +29,9 @@ func (n *Node) ReconnectWindow() time.Duration { return n.restingCrowd().loginWi
 func (n *Node) restEndsAt() Instant {
 	self, crowd := n.own.current, n.sessions.crowd
 
-	// Renew at once if this node has stopped resting, or if its stored session contains an old hint. Having
-	// sent the new hint is not enough: if it was sent in the retry of a slow renewal, the original renewal
-	// may have been stored instead, with the old hint.
+	// Renew at once if this node has stopped resting, or if its stored session contains an old hint. Check
+	// the stored hint, not the last hint sent. The retry of a slow renewal can carry a new hint, and that
+	// hint is lost if the server stores the first attempt instead.
 	if !n.IsResting() || self.Hint != n.own.hint {
 		return n.now
 	}

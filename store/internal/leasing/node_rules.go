@@ -30,8 +30,8 @@ func (n *Node) decide(id *idState) Instant {
 	}
 	next := n.updateLease(id)
 
-	// Call reportWait after updateLease. A claim counts as blocked only once the previous lease on this node
-	// has ended, and updateLease may end that lease.
+	// Call reportWait after updateLease. reportWait skips the id while this node still has a lease of it, and
+	// updateLease may end that lease.
 	n.reportWait(id)
 	return min(next, n.updateRecord(id), n.amendHistory(id), n.updateCheckpoints(id))
 }
@@ -108,9 +108,9 @@ func (n *Node) beginOrRelease(id *idState) Instant {
 		return n.release(id)
 	}
 
-	// A lease needs a token above n.tokenFloor, so write a higher token first. The token can be too low if
-	// the previous holder did not know that minimum when it handed the id over, or if the server has lost a
-	// later token.
+	// A new lease needs a token above n.tokenFloor. If the record's token is too low, write a higher token
+	// first. That happens if the previous holder handed the id over without knowing this node's tokenFloor,
+	// or if the server has lost the write of a higher token.
 	if id.Token <= n.tokenFloor {
 		value := id.idValue
 		value.Token = n.holding().nextToken(id)
@@ -130,9 +130,9 @@ func (n *Node) begin(id *idState) Instant {
 	return n.decide(id)
 }
 
-// release implements rule Release. It hands the id to its heir, unless the heir is unresponsive, or this node
-// has lost the lease and should get the id back (see contender.regains). This node never begins another lease
-// with the old token, even if the record still shows that token.
+// release implements rule Release. It normally hands the id to its heir. It skips the heir if the heir is
+// unresponsive, or if this node lost the lease involuntarily and placement gives the id back to this node.
+// This node never begins another lease with the old token, even if the record still shows that token.
 func (n *Node) release(id *idState) Instant {
 	id.useToken(id.topToken)
 
@@ -183,8 +183,9 @@ func (n *Node) recordPause(id *idState) Instant {
 	return Never
 }
 
-// reportWait tells the driver, for its log, that a claim is blocked because the id's record is unreadable or
-// rule Doubt has paused the id. It reports each such wait once.
+// reportWait tells the driver why a waiting claim is blocked, so that the driver can log it. Either the id's
+// record is unreadable, or the id is paused because its record was deleted or reverted (rule Doubt). Each
+// such wait is reported once.
 func (n *Node) reportWait(id *idState) {
 	if !id.isWaiting() || id.waitReported {
 		return

@@ -2,16 +2,16 @@ package leasing
 
 import "time"
 
-// firstAnswerInterval is the renewal interval at the start of a roll call. It is short because nodes answer
-// in their renewals.
+// firstAnswerInterval is the renewal interval at the start of a roll call. Nodes answer a roll call in their
+// renewals, so a short interval ends the roll call sooner.
 const firstAnswerInterval = 200 * time.Millisecond
 
 // pause tracks the period in which this node does not begin leases or expire silent sessions. It implements
 // rules Pause and Roll call.
 type pause struct {
-	ownKey string // Config.Key
+	ownKey string // this node's Config.Key
 
-	// until is the end of the pause, and is never before rollCall.until. It moves to an earlier time only
+	// until is when the pause ends. It is never before rollCall.until. A pause is shortened in only one case:
 	// when all nodes have answered a roll call.
 	until          Instant
 	rollCall       *rollCall // this node's own roll call; nil if it is not waiting for answers
@@ -20,9 +20,9 @@ type pause struct {
 
 func (p *pause) extend(until Instant) { p.until = max(p.until, until) }
 
-// beginRollCall starts a roll call, and discards the answers to any earlier roll call. Call it before
-// applying the records that revealed the lost writes. Applying those records may erase sessions that have to
-// answer.
+// beginRollCall starts a roll call, and discards the answers to any earlier roll call. Call it when a report
+// of the watch shows that the server may have lost writes, before applying the report's records. Applying
+// them can remove sessions that the roll call must wait for.
 func (p *pause) beginRollCall(sessions *sessionTable, now Instant) {
 	call := &rollCall{renewals: map[string]int{}, answered: map[string]bool{p.ownKey: true}}
 	if p.rollCall != nil {
@@ -33,8 +33,8 @@ func (p *pause) beginRollCall(sessions *sessionTable, now Instant) {
 }
 
 // awaitAnswers sets the deadline of the roll call that beginRollCall started. Call it after applying the
-// records that revealed the lost writes. Those records may add sessions that have to answer, and the sessions
-// may have a longer TTL.
+// records of the watch report that caused the roll call. Those records can add sessions, which must answer
+// too. If an added session has a longer TTL, the deadline must be later.
 func (p *pause) awaitAnswers(sessions *sessionTable, now Instant) {
 	call := p.rollCall
 	call.awaitAll(sessions)
@@ -45,10 +45,12 @@ func (p *pause) awaitAnswers(sessions *sessionTable, now Instant) {
 	p.extend(call.until)
 }
 
-// observe is called when the watch reports a change of session s. The argument before is the session's
-// previous value. If s announces a new roll call, observe records the time. If this node runs a roll call
-// itself, observe counts a renewal of s toward that roll call, and returns the token that s gives as its
-// answer. Otherwise it returns zero.
+// observe updates the roll call state when the watch reports a change of session s. The argument before is
+// the session's previous value. If another node announces a new roll call in s, observe records the time.
+//
+// While this node runs its own roll call, observe also checks whether s has answered. An answer contains the
+// highest fencing token that the answering node knows, and observe returns that token. It returns zero if s
+// contains no answer, or if this node is not running a roll call.
 func (p *pause) observe(s *session, before sessionValue, isOwn bool, now Instant) (token uint64) {
 	if !isOwn && s.RollCall.Until != 0 && s.RollCall.Until != before.RollCall.Until {
 		p.rollCallSeenAt = now
@@ -81,10 +83,10 @@ func (p *pause) announcedRollCall(clock clock) rollCallValue {
 	return value
 }
 
-// isRollCallActive reports whether this node should answer a roll call in its renewals. That is the case
-// while this node runs a roll call, or while any live session (including its own) announces a roll call. In a
-// crowd, it is also the case for crowd.answerTime after a roll call began, because resting nodes run roll
-// calls without announcing them.
+// isRollCallActive reports whether this node should include an answer to a roll call in its renewals. It
+// should while it runs a roll call itself, and while any live session announces a roll call. Resting nodes
+// run roll calls without announcing them. So in a crowd, this node also keeps answering for crowd.answerTime
+// after the start of the last roll call that it knows of.
 func (p *pause) isRollCallActive(sessions *sessionTable, now Instant) bool {
 	restingMayCall := p.rollCallSeenAt != 0 && now.Sub(p.rollCallSeenAt) < sessions.crowd.answerTime()
 	return sessions.census.rollCalls > 0 || p.rollCall != nil || restingMayCall
@@ -92,8 +94,8 @@ func (p *pause) isRollCallActive(sessions *sessionTable, now Instant) bool {
 
 // answerInterval returns the renewal interval during a roll call, for a node that is not resting.
 func (p *pause) answerInterval(self *session, renewedAt Instant, clock clock) time.Duration {
-	// Status shows the roll call as this node's stored session announces it. If that announcement is out of
-	// date, renew soon to update it.
+	// "highlander status" reads the progress of this node's roll call from the stored session. If the stored
+	// value is out of date, renew soon to update it.
 	if self.RollCall != p.announcedRollCall(clock) {
 		return firstAnswerInterval
 	}

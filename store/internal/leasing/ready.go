@@ -8,27 +8,33 @@ import (
 
 // Ready is the work that the driver must do after a call of [Node.Ready].
 //
-// The driver must apply Updated and Lost first, then LeasesEnd, and then Granted. Updated and Lost can give a
-// lease a fixed end, and the new LeasesEnd must not extend such a lease.
+// Normally all leases expire together at LeasesEnd, which each renewal of the session postpones. A lease gets
+// an expiry time of its own when it is lost, or while its id's record is missing, damaged or reverted.
+// Updated and Lost report that time, and a new LeasesEnd must not extend such a lease. So the driver must
+// apply Updated and Lost first, then LeasesEnd, and then Granted.
 type Ready struct {
 	Writes []Record // records to compare and swap: each is written only if the stored revision matches
 
 	Updated   []Lease   // leases whose token or end has changed
 	Lost      []Loss    // leases whose child must stop
-	LeasesEnd Instant   // the end of all leases that are renewed with the session
+	LeasesEnd Instant   // when the leases expire, except for those with an expiry time of their own
 	Granted   []Lease   // new leases
 	Moved     []ClaimID // leases whose holder is asked to release them
 	Released  []ClaimID // claims whose release is confirmed: the id's record no longer shows the lease
 	Messages  []Message
 	Completed []Completion // results of Save and Load
 
-	Renewed    bool     // the watch has reported a renewal by this node, or by any node if this node rests
+	// Renewed is true if the watch has confirmed a renewal of this node's session. While this node rests,
+	// another node's renewal also sets it.
+	Renewed bool
+
 	Expired    []Expiry // sessions of other nodes that this node has ended
 	Paused     []Pause
 	Resumed    bool // this node's roll call has ended
 	Unreadable []Unreadable
 
-	// PeersChanged is true if TakePeerChanges may have new results, or if this node has begun a session.
+	// PeersChanged tells the driver to call TakePeerChanges, because the set of peers may have changed. It is
+	// also true when this node has begun a session.
 	PeersChanged bool
 
 	// WatchTimedOut, if not zero, is the timeout that the watch has exceeded. The driver must restart the
@@ -43,16 +49,17 @@ type Ready struct {
 type Lease struct {
 	Claim ClaimID
 	Token uint64
-	End   Instant // the lease's fixed end; zero if Ready.LeasesEnd applies
+	End   Instant // when the lease expires; zero if it expires at Ready.LeasesEnd
 
-	Failure      *highlander.Failure // only in Ready.Granted: the last failure recorded for the id, if any
-	WasForgotten bool                // only in Ready.Granted: the first lease since an operator retired the id
+	// These fields are set only in Ready.Granted.
+	Failure      *highlander.Failure // the last failure recorded for the id, if any
+	WasForgotten bool                // true for the id's first lease after "highlander forget"
 }
 
 // Loss reports that a lease is lost, so its child must stop.
 type Loss struct {
 	Claim    ClaimID
-	End      Instant // the child must have stopped by then, because another child may start
+	End      Instant // the child must have stopped by this time; after it, the id's next child can start
 	Conflict bool    // another node has taken the id or expired this node's session
 }
 
@@ -63,16 +70,19 @@ type Expiry struct {
 	SilentFor time.Duration
 }
 
-// Pause describes a period in which leases cannot begin, for the log.
+// Pause describes a period in which leases cannot begin. The driver logs it.
 type Pause struct {
-	ID    string  // the id that rule Doubt has paused; "" for a roll call, which pauses all ids
+	// ID is the id that is paused because its record was deleted or reverted (rule Doubt). It is empty for a
+	// roll call, which pauses all ids.
+	ID string
+
 	Until Instant // when the pause ends at the latest
 }
 
 // Unreadable describes a record that this node cannot parse, for the log.
 type Unreadable struct {
 	Key     string
-	Release string // the release of the node that wrote the record, if known
+	Release string // the version of Highlander that wrote the record, if known
 	Err     error
 }
 

@@ -15,10 +15,20 @@ import (
 type recovery struct {
 	ttl time.Duration
 
-	confirmedAt   Instant       // when a renewal was last confirmed (see also noteRenewalOfOther); zero if never
-	outageEndedAt Instant       // when the last outage ended: see noteRenewal and noteFailure; zero if none
-	steadyAt      Instant       // the first confirmation since this node started or the last outage ended
-	reconnectLag  time.Duration // how much longer than this node another node may take to reconnect
+	// confirmedAt is when the watch last confirmed a renewal, or zero if it never has. While this node rests,
+	// the renewals of other nodes count too.
+	confirmedAt Instant
+
+	// outageEndedAt is when the last outage ended, or zero if there was none. An outage is normally detected
+	// as a gap of more than half a TTL between two confirmed renewals.
+	outageEndedAt Instant
+
+	// steadyAt is when the current series of confirmed renewals began. Each outage starts a new series.
+	steadyAt Instant
+
+	// reconnectLag is the longest delay between two attempts of a node to reconnect, as of the end of the
+	// last outage. Other nodes can therefore reconnect up to this much later than this node.
+	reconnectLag time.Duration
 }
 
 // noteRenewal records a confirmed renewal. If more than half a TTL has passed since the previous
@@ -54,23 +64,23 @@ func (r *recovery) isRecent(now Instant) bool {
 	return r.outageEndedAt != 0 && now.Sub(r.outageEndedAt) < r.ttl
 }
 
-// defersRelease reports whether this node has lost its lease of an id, and should wait for the next confirmed
-// renewal before it releases the id (rule Release). renewedAt is validity.renewedAt.
+// defersRelease reports whether this node should wait for the next confirmed renewal before it releases an id
+// (rule Release). Only the release of a lost lease has to wait. renewedAt is when this node sent its newest
+// confirmed renewal.
 func (r *recovery) defersRelease(id *idState, renewedAt Instant) bool {
 	if !id.wasLost() {
 		return false
 	}
 
-	// No renewal was confirmed since the lease was lost, so the outage may not be over. A release stores the
-	// current time as the start of the next lease (idValue.Since). That time would be wrong if the write
-	// reached the server only after the outage.
+	// No renewal was confirmed since the lease was lost, so the outage may not be over. A release sets
+	// idValue.Since, the start of the next lease, to the current time. If the outage then delayed the write,
+	// the stored time would be too early.
 	if r.confirmedAt < id.ended.lostAt {
 		return true
 	}
 
-	// If the id uses placement, give the caller until the next renewal to call Acquire again. A release
-	// without a waiting claim would erase this node's rank from the record, and this node could then not
-	// regain the id.
+	// If the id uses placement, wait for one more renewal, so that the caller has time to call Acquire again.
+	// Placement can give the id back to this node only if a claim is waiting at the time of the release.
 	isPlaced := id.HolderRank != placement.Rank{} || id.HeirRank != placement.Rank{}
 	return isPlaced && len(id.waiting) == 0 && renewedAt < id.ended.at
 }
@@ -79,11 +89,11 @@ func (r *recovery) defersRelease(id *idState, renewedAt Instant) bool {
 // zero if there was no outage or that time has passed. pausedUntil is the earliest time at which this node
 // may take the id.
 //
-// The deadline is less than 2 s after the end of the outage or pause. If the outage lasted more than three
-// minutes, that delay is 11 s, because nodes then retry less often: see RefusalPause.
+// The deadline is normally less than 2 s after the end of the outage or pause. After an outage of three
+// minutes or more, nodes retry less often (see RefusalPause), so the deadline is 11 s after that end.
 func (r *recovery) reconnectDeadline(id *idState, pausedUntil, now Instant) Instant {
-	// An outage may be too short to show as a gap between renewals. A record whose token is lower than this
-	// node remembers also counts as evidence of an outage.
+	// An outage can be too short to leave a gap between renewals. So also assume an outage if the record's
+	// token is lower than the highest token that this node has seen for the id.
 	followsOutage := r.outageEndedAt != 0 || id.Token < id.topToken
 	lag := max(r.reconnectLag, MaxWatchRetry(r.ttl))
 	until := max(pausedUntil, r.outageEndedAt).Add(lag + heirHeadStart)

@@ -30,8 +30,8 @@ const (
 type round struct {
 	own contender
 
-	// sharesAt returns the earliest time at which a claim of this node may request a move: see
-	// placement.Candidate.SharesAt.
+	// sharesAt returns when a claim of this node has waited long enough to request a move. The wait lets the
+	// set of nodes settle first.
 	sharesAt func(placement.Candidate[Instant]) Instant
 
 	// These counts cover all ids that take part in spreading. The round updates the counts with each decision
@@ -40,9 +40,14 @@ type round struct {
 	heirs    map[succession]int
 	incoming int // the number of pending moves to this node
 
-	candidates map[*session][]*idState // the ids that this node may bid for, by holder: see addCandidate
-	stalled    []*idState              // the ids whose move to this node the holder is blocking: see claim.pinned
-	awaitsFree bool                    // this node waits for an id that has no holder
+	// candidates contains the ids for which this node may become the heir or request a move, grouped by
+	// holder.
+	candidates map[*session][]*idState
+
+	// stalled contains the ids that should move to this node, but whose holder has pinned the lease.
+	stalled []*idState
+
+	awaitsFree bool // this node waits for an id that has no holder
 
 	// The result of the round.
 	bids    []bid   // at most one for each id
@@ -55,8 +60,11 @@ type succession struct{ holder, heir *session }
 
 // bid is a round's decision to write this node into an id's record as the heir.
 type bid struct {
-	id   *idState
-	move bool // whether to request a move too; if false, the write withdraws any move that placement requested
+	id *idState
+
+	// If move is true, the write also asks the holder to hand the id over. If it is false, the write
+	// withdraws any such request that placement has made.
+	move bool
 }
 
 func newRound(own contender, sharesAt func(placement.Candidate[Instant]) Instant) *round {
@@ -112,8 +120,8 @@ func (r *round) add(id *idState) {
 	}
 }
 
-// addCandidate adds an id to r.candidates if this node waits for it, takes part in spreading it, and is not
-// outranked by its heir.
+// addCandidate adds an id to r.candidates if this node waits for the id with spreading enabled. It skips the
+// id if placement prefers the current heir to this node, or currently puts this node last.
 func (r *round) addCandidate(id *idState) {
 	if !id.isWaiting() || id.unreadable != nil {
 		return
@@ -143,8 +151,9 @@ func (r *round) count(id *idState, from, to *session) {
 }
 
 // withdrawNeedlessMoves withdraws the move requests in r.stalled that the current loads no longer justify. A
-// holder can block a move for as long as a job runs, and the loads may change in that time. The argument is
-// the number of ids that recently failed after moving to this node: see placement.FailedMoves.
+// lease can stay pinned for the whole run of a scheduled job, and the loads can change in that time. The
+// argument failed has the same meaning as in requestMoves: it counts the ids whose child recently failed here
+// after a move, and it adds to this node's load.
 func (r *round) withdrawNeedlessMoves(failed int) {
 	self := r.own.self
 	r.shuffle(r.stalled)
@@ -163,9 +172,9 @@ func (r *round) withdrawNeedlessMoves(failed int) {
 	})
 }
 
-// replaceStalledMoves withdraws each move request in r.stalled, and requests another id from the same holder
-// instead. It skips ids whose move the holder has blocked before (see idState.wasBusy). If no suitable id is
-// left, the original request stays, and that id moves once the holder stops blocking the move.
+// replaceStalledMoves tries to replace each move request in r.stalled with a request for another id of the
+// same holder. It does not choose an id whose current lease has already blocked a move by being pinned. If it
+// finds no replacement, the original request stays, and the id moves when its lease is unpinned.
 func (r *round) replaceStalledMoves() {
 	r.shuffle(r.stalled)
 	for _, busy := range r.stalled {
@@ -184,9 +193,11 @@ func (r *round) replaceStalledMoves() {
 	}
 }
 
-// requestMoves requests moves to this node from the holders with the most ids. The argument failed is the
-// number of ids that recently failed after moving to this node. Those ids count toward this node's load.
-// fallsAt is when their number next decreases.
+// requestMoves requests moves to this node from the holders with the most ids.
+//
+// The argument failed is the number of ids that moved to this node and whose child has recently failed here.
+// They are treated as part of this node's load. Otherwise a node on which every child fails would look idle,
+// and would take one healthy id after another. fallsAt is when that number next decreases.
 func (r *round) requestMoves(failed int, fallsAt Instant) {
 	self, now := r.own.self, r.own.now
 
@@ -201,7 +212,7 @@ func (r *round) requestMoves(failed int, fallsAt Instant) {
 	}
 
 	holders := r.holders()
-	nextIndex := map[*session]int{} // by holder, the index of its next candidate
+	nextIndex := map[*session]int{} // for each holder, the index of the next id to try in r.candidates
 	for budget := -1; budget != 0 && r.incoming < maxMoves && len(holders) > 0; {
 		holder := slices.MaxFunc(holders, func(a, b *session) int { return cmp.Compare(r.load[a].Total, r.load[b].Total) })
 		if !placement.IsUneven(r.load[holder].Total - r.load[self].Total) {
@@ -241,13 +252,13 @@ func (r *round) requestMoves(failed int, fallsAt Instant) {
 	}
 }
 
-// movableAt returns the earliest time at which this node may request the move of an id in r.candidates, or
-// Never.
+// movableAt returns the earliest time at which this node may request the move of an id in r.candidates. It
+// returns Never if placement forbids the move, for example because the holder has a higher priority.
 func (r *round) movableAt(id *idState) Instant {
 	c := r.own.candidate(id)
 
-	// MayShare expects the rank of the heir. Pass this node's own rank, because addCandidate has already
-	// checked that the real heir does not outrank this node.
+	// MayShare uses its second argument to check that placement does not prefer the heir to this node.
+	// addCandidate has already checked that, so pass this node's own rank, which always passes the check.
 	if !c.MayShare(id.HolderRank, c.Rank(r.own.now)) {
 		return Never
 	}
@@ -297,8 +308,7 @@ func (r *round) hasUnevenHeirs(holder *session) bool {
 	return false
 }
 
-// heirSurplus supposes that the given holder dies. It returns how many more ids the given heir would then
-// hold than this node.
+// heirSurplus returns how many more ids the given heir would hold than this node if the given holder died.
 func (r *round) heirSurplus(holder, heir *session) int {
 	after := func(s *session) int { return r.load[s].Total + r.heirs[succession{holder, s}] }
 	return after(heir) - after(r.own.self)

@@ -32,7 +32,8 @@ func (w *watch) noteEvent(now Instant, timeout time.Duration) {
 	w.lastEventAt, w.timeout = now, timeout
 }
 
-// useMaxTimeout raises the timeout to a whole TTL, until the watch's next report (rule Patience).
+// useMaxTimeout raises the timeout to a whole TTL, until the watch's next report. Resting nodes use it so
+// that they do not overload a slow server by restarting their watches (rule Patience).
 func (w *watch) useMaxTimeout() { w.timeout = w.ttl }
 
 // check tests whether the watch has timed out. It returns when to check again, and the timeout that was
