@@ -2,9 +2,9 @@ package leasing
 
 import "container/heap"
 
-// agenda tracks which ids need a decision, now or at a deadline. It lets Ready visit only those ids, so the
-// cost of an event does not grow with the total number of ids. sessionTable.relevant serves the same purpose
-// for sessions.
+// agenda tracks which ids need a decision (a call of Node.decide), now or at a deadline. To mark an id is to
+// queue it for a decision in the next call of Ready. Ready visits only the marked ids, so the cost of an
+// event does not grow with the total number of ids.
 type agenda struct {
 	changed   []*idState   // the marked ids, which need a decision in the next call of Ready
 	deadlines deadlineHeap // the ids that need a decision later, ordered by agendaEntry.deadline
@@ -36,8 +36,9 @@ func (a *agenda) markAll(ids idTable) {
 	}
 }
 
-// markScheduled marks all ids that have a deadline. It is called when the set of nodes changes, because a
-// deadline may include this node's turn, which depends on the other nodes.
+// markScheduled marks all ids that have a deadline, so that their deadlines are recomputed. It is called when
+// this node's turns may have changed, for example because a node has left. A deadline can include the wait
+// for such a turn.
 func (a *agenda) markScheduled() {
 	for _, id := range a.deadlines {
 		a.mark(id)
@@ -58,7 +59,7 @@ func (a *agenda) markDue(now Instant) {
 	}
 }
 
-// awaitRenewal arranges for an id to be marked when this node's next renewal is confirmed.
+// awaitRenewal queues an id for a decision after this node's next renewal is confirmed.
 func (a *agenda) awaitRenewal(id *idState) { a.afterRenewal = append(a.afterRenewal, id) }
 
 func (a *agenda) noteRenewal() {

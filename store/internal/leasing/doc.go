@@ -21,6 +21,8 @@
 //   - heir: the waiting node that an id's record names as the next holder.
 //   - live session: a session that is stored and is not marked as ended.
 //   - named session: a session that some id's record names as holder or heir.
+//   - defunct session: a session that this node knows to be over, even if it is not yet marked as ended. Its
+//     process is proved dead, or it is an earlier session of this node.
 //   - confirmed write: a write that this node's own watch has reported.
 //   - snapshot: a report of all records, with which each watch begins.
 //   - turn: a short delay, different on each node, that avoids conflicts when several nodes could make the
@@ -38,6 +40,8 @@
 //   - move: a request that the holder release an id to its heir. It comes from an operator or from placement.
 //   - placement: the policy that ranks the nodes for an id (package placement). It includes spreading, which
 //     balances the number of ids per node. A spread id is an id for which spreading is enabled.
+//   - rank: how strongly placement prefers a node for an id (placement.Rank). It is based on the node's
+//     priority. A node that has just given the id up ranks last.
 //   - pinned lease: a lease that placement must not move for now.
 //   - history: the list, in an id's record, of how the id's last leases ended.
 //   - checkpoint: data that the holder of an id saves for later holders.

@@ -23,8 +23,8 @@ type Inspection struct {
 
 // inspectedID is a highlander.IDStatus whose history, failure and checkpoint are not parsed yet.
 type inspectedID struct {
-	// status.History is normally empty. If the latest lease has ended but is not in the stored history yet,
-	// it contains the end of that lease. The method parse appends the stored history.
+	// status.History has at most one entry here: the end of the latest lease, if that lease has ended but the
+	// stored history does not list it yet. inspectedID.parse appends the stored history.
 	status highlander.IDStatus
 
 	since      time.Time
@@ -34,8 +34,8 @@ type inspectedID struct {
 	checkpoint checkpointValue
 }
 
-// LastWrite is the result of the driver's latest write. If no session is being renewed, Inspect uses it to
-// distinguish dead nodes from a server that refuses writes.
+// LastWrite is the result of the driver's latest write. If no session is being renewed, either all nodes have
+// died or the server refuses their writes. Inspect uses LastWrite to tell which.
 type LastWrite struct {
 	Refusal string // the error text; empty if the write succeeded
 	Denied  bool   // this client lacks write permission; other nodes may still be able to write
@@ -132,8 +132,8 @@ func (id inspectedID) parse() highlander.IDStatus {
 		return status
 	}
 
-	// A vacant id can lack a history if a node of release 0.1 gave the id up, or if any node gave it up
-	// before a lease had begun. Report either case as a normal stop.
+	// A vacant id has no history if its holder released it without beginning a lease, or if the holder ran
+	// Highlander 0.1, which does not store a history. Report both cases as a normal stop.
 	if len(status.History) == 0 {
 		status.History = []highlander.LeaseEnd{{Time: id.since, Reason: highlander.ReasonStopped}}
 	}

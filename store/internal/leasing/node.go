@@ -132,7 +132,7 @@ func (n *Node) write(s *stored, notBefore Instant, r Record) (next Instant, writ
 }
 
 // writeSession queues a write of a session's record, unless an earlier write awaits confirmation. It returns
-// the time at which the write may be retried.
+// when to retry if the write is still unconfirmed by then.
 func (n *Node) writeSession(s *session, value sessionValue) Instant {
 	next, _ := n.write(&s.stored, n.now, Record{session: value})
 	return next

@@ -10,8 +10,8 @@ func (n *Node) Join() {
 }
 
 // SetHint sets the hint that this node publishes in its session (see highlander.Member.Hint). It also calls
-// Join, so that there is a session to publish the hint in. A node that is ineligible to run a child from the
-// start never calls Acquire, and would otherwise have no session.
+// Join, because the node may not have a session yet. For example, a node that has never been eligible to run
+// a child has never called Acquire.
 func (n *Node) SetHint(hint string) {
 	n.own.setHint(hint)
 	n.Join()
@@ -20,8 +20,8 @@ func (n *Node) SetHint(hint string) {
 // beginSession begins a new session for this node. The first renewal creates the session's record.
 func (n *Node) beginSession() {
 	if n.HasSession() {
-		// The old session's leases are over, so this node may expire that session without waiting for its
-		// TTL.
+		// The old session no longer holds any lease. This node can therefore mark it as ended without waiting
+		// for its TTL.
 		n.sessions.markDefunct(n.own.current)
 	}
 	n.own.begin(n.sessions.get(n.own.nextKey(), n.now), n.clock)
@@ -31,19 +31,20 @@ func (n *Node) beginSession() {
 	n.ready.PeersChanged = true
 }
 
-// replaceOwnSession begins a new session if the current session was marked as ended or was not renewed in
-// time.
+// replaceOwnSession begins a new session if the current session can no longer be renewed: its record is
+// marked as ended, or ownSessionEnd has passed.
 func (n *Node) replaceOwnSession() {
 	if !n.closing && (n.own.current.Ended || n.now >= n.ownSessionEnd()) {
 		n.beginSession()
 	}
 }
 
-// ownSessionEnd returns when this node abandons its session, unless a renewal is confirmed first. That is
-// when its leases end, plus the length of the rest that the session announces, if any.
+// ownSessionEnd returns when this node will abandon its session if no further renewal is confirmed. That is
+// normally when its leases end, just under a TTL after its last confirmed renewal. If the session announces a
+// rest, the length of the rest is added.
 //
-// The length of the rest comes from the stored record, so it is zero while that record is missing. This is
-// intended: another node may have ended and deleted the session, and a late renewal must not recreate it.
+// The rest is deliberately read from the stored record, so nothing is added while that record is missing.
+// Another node may have expired and deleted the session, and a late renewal must not recreate it.
 func (n *Node) ownSessionEnd() Instant { return n.validity.end().Add(restOf(n.own.current)) }
 
 func (n *Node) writeOwnSession() Instant {
@@ -68,8 +69,9 @@ func (n *Node) renew() Instant {
 		value.Answer = n.rollCallAnswer()
 	}
 
-	// A resting node does not announce its roll call. Each announcement makes the whole crowd answer, and a
-	// resting node can afford to wait until its pause times out.
+	// A resting node does not announce its own roll call, because each announcement would make the whole
+	// crowd renew quickly to answer. Its roll call may then time out instead of ending early. That is
+	// acceptable, because the node is neither holder nor heir.
 	if !n.IsResting() {
 		value.RollCall = n.pause.announcedRollCall(n.clock)
 	}
@@ -91,8 +93,8 @@ func (n *Node) renewalDueAt() Instant {
 
 	interval := n.pace.renewInterval(n.renewsAsHolder())
 
-	// If this holder's last renewal announced an interval, keep to that interval even if the server has
-	// become slow. Status relies on it to judge whether the node is silent.
+	// If this node is a holder and has announced its renewal interval, keep to that interval even if the
+	// server has since become slow. Otherwise "highlander status" could report the node as silent.
 	if n.own.current.holdsAny() && n.own.current.Interval > 0 {
 		interval = min(interval, n.config.RenewInterval)
 	}
@@ -102,14 +104,17 @@ func (n *Node) renewalDueAt() Instant {
 	return n.validity.renewedAt.Add(interval)
 }
 
-// renewsAsHolder reports whether this node should renew at a holder's shorter interval: it holds a lease, or
-// an id's record names it as the holder.
+// renewsAsHolder reports whether this node should use a holder's shorter renewal interval. It does so while
+// it holds a lease. It also does so before the lease begins and after it ends, as long as the id's record
+// names this node as the holder.
 func (n *Node) renewsAsHolder() bool { return n.IsHolding() || n.own.current.holdsAny() }
 
-// rollCallAnswer returns this node's answer to a roll call, for sessionValue.Answer (rule Roll call). The
-// answer is the highest token that this node knows, because the server may have lost that token. It returns
-// zero, which means no answer yet, until this node has restored the records of its leases and all lost
-// checkpoints.
+// rollCallAnswer returns the value of sessionValue.Answer with which this node answers a roll call. A nonzero
+// value tells the other nodes that this node's leases and checkpoints are stored. So the result is zero until
+// this node has restored all such records that the server has lost.
+//
+// The nonzero value is the highest token that this node knows. The server may have lost that token, and the
+// other nodes must give new leases a higher token.
 func (n *Node) rollCallAnswer() uint64 {
 	top := max(firstToken, n.tokenFloor)
 	for _, id := range n.ids {
@@ -124,8 +129,8 @@ func (n *Node) rollCallAnswer() uint64 {
 	return top
 }
 
-// HandleWriteError tells the node that a write has failed. A node that holds leases then retries an
-// unconfirmed renewal early, because the leases are running out.
+// HandleWriteError tells the node that a write has failed. If the node holds leases and a renewal is
+// unconfirmed, it retries that renewal sooner than usual, before the leases run out.
 func (n *Node) HandleWriteError() {
 	n.recovery.noteFailure(n.now)
 	if n.IsHolding() {
@@ -133,11 +138,12 @@ func (n *Node) HandleWriteError() {
 	}
 }
 
-// endOwnSession marks the session of a closing node as ended. Otherwise the node would remain the heir of its
-// ids for a TTL.
+// endOwnSession marks this node's session as ended when the node shuts down. Otherwise the node would remain
+// the heir of its ids for a TTL.
 //
-// The record is written even if the server has lost it, because other nodes may remember the session and wait
-// for it in a roll call. The write is skipped if the session is not stored and no renewal was ever confirmed.
+// It writes the record even if the server has lost it, because other nodes may remember the session and wait
+// for it in a roll call. It skips the write if no node is likely to know this node: the session is not
+// stored, and no renewal was ever confirmed.
 func (n *Node) endOwnSession() Instant {
 	isUnknown := n.own.current.revision == "" && n.recovery.confirmedAt == 0
 	if n.own.current.Ended || isUnknown {
@@ -166,8 +172,8 @@ func (n *Node) rideOut() Instant {
 	return n.validity.extend(n.claims.firstStopAt(n.validity.end()), n.now)
 }
 
-// abortRideOut tells all children to stop. It is called when a node that rides out an outage learns that
-// another node has expired its session.
+// abortRideOut tells all children to stop. It is called if this node learns, while it rides out an outage,
+// that its session has been expired. Other nodes are then free to take its ids.
 func (n *Node) abortRideOut() {
 	for _, id := range n.ids {
 		if c := id.lease; c != nil && !c.stopping {
@@ -194,8 +200,9 @@ func (n *Node) HandleNodeDeath(node string, ahead int, death Death) {
 	n.sessions.noteDeath(node, death, ahead, n.own.current, n.now)
 }
 
-// answerForDead answers a roll call on behalf of dead nodes whose sessions the server has lost, by storing
-// those sessions as ended (rule Roll call). It returns when to check again.
+// answerForDead keeps roll calls from waiting for nodes that are proved dead. If the server has lost the
+// session of such a node, answerForDead stores that session again, marked as ended. A roll call does not wait
+// for an ended session. answerForDead returns when to check again.
 func (n *Node) answerForDead() Instant {
 	next := Never
 	for _, answer := range n.deaths.answers(&n.sessions, n.clock) {

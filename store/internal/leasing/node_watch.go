@@ -11,8 +11,9 @@ func (n *Node) HandleChanges(changes Changes) {
 		records = withMissing(records, &n.sessions, n.ids)
 	}
 
-	// Look for records that are older than this node remembers. They can appear in a snapshot, and in any
-	// report of a polling watch, which reports a restored backup as ordinary changes.
+	// The server has also lost writes if a record is older than the version that this node has already seen,
+	// as happens when a backup is restored. Check every snapshot for such records. If the watch polls, check
+	// every report, because a polling watch reports the restored records as ordinary changes.
 	if changes.All || n.watch.delay > 0 {
 		lostWrites = lostWrites || revealLostWrites(records, changes.All, &n.sessions, n.ids)
 	}
@@ -77,8 +78,8 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 		n.agenda.markScheduled()
 	}
 
-	// Most writes of ids wait until this node's session is stored (see updateRecord), so decide all ids
-	// again.
+	// This node's session has just been stored. Most writes of id records were waiting for that (see
+	// updateRecord), so reconsider every id.
 	if isOwn && before.revision == "" {
 		n.agenda.markAll(n.ids)
 	}
@@ -99,9 +100,9 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 	}
 }
 
-// confirmRenewal is called when the watch reports this node's session, with the sessionValue.Beat of the
-// reported record. If that beat belongs to an unconfirmed renewal, the renewal now extends the leases (rule
-// Valid).
+// confirmRenewal is called when the watch reports a change of this node's session. The argument is the
+// record's sessionValue.Beat, which identifies the renewal that was stored. If this node was waiting for that
+// renewal, its leases are now extended (rule Valid).
 func (n *Node) confirmRenewal(beat uint64) {
 	latency, ok := n.validity.confirm(beat, n.now)
 	if !ok {
@@ -113,8 +114,9 @@ func (n *Node) confirmRenewal(beat uint64) {
 	n.ready.Renewed = true
 
 	if n.own.current.announcesRest() {
-		// Stop waiting for retries of this renewal, which can no longer succeed. They would otherwise look
-		// overdue until the next renewal, and a resting node renews rarely.
+		// If this node has sent retries of the confirmed renewal, stop waiting for them, because their
+		// compare-and-swap can no longer succeed. Otherwise the node would consider a renewal overdue until
+		// it next renews, which for a resting node is a long time.
 		n.validity.forgetSent()
 	}
 
@@ -156,8 +158,10 @@ func (n *Node) handleWatchStart(changes Changes) {
 	n.agenda.markAll(n.ids)
 }
 
-// watchPauseEnd returns the end of a pause that begins now (rule Pause). The pause is long enough for any
-// holder, even a holder that polls, to notice that its record is missing and to restore it.
+// watchPauseEnd returns when a short pause that begins now should end. Such a pause follows each snapshot
+// (rule Pause), and each roll call that all nodes have answered. It gives every holder time to notice that
+// the record of its id is missing, and to restore that record. It includes the longest poll interval, because
+// a holder that polls notices later.
 func (n *Node) watchPauseEnd() Instant {
 	return n.now.Add(watchPause + max(n.watch.delay, n.sessions.longestDelay()))
 }
@@ -168,7 +172,7 @@ func (n *Node) pauseForRollCall() {
 	n.agenda.markAll(n.ids)
 }
 
-// finishRollCall ends this node's roll call once all nodes have answered or the roll call has timed out. It
+// finishRollCall ends this node's roll call if all nodes have answered or the roll call has timed out. It
 // returns when to check again.
 func (n *Node) finishRollCall() Instant {
 	switch call := n.pause.rollCall; {
@@ -191,8 +195,9 @@ func (n *Node) finishRollCall() Instant {
 func (n *Node) checkWatch() (next Instant) {
 	since, awaits := n.validity.awaitsRenewal()
 
-	// Give the watch more time while a resting node waits for a renewal (rule Patience). Such a node does not
-	// open a spare connection, so on PostgreSQL a slow renewal also blocks the watch.
+	// Give the watch more time while a resting node has an unconfirmed renewal (rule Patience). On
+	// PostgreSQL, a resting node sends all its writes over the watch's connection, so a slow renewal blocks
+	// the watch.
 	if awaits && n.IsResting() {
 		n.watch.useMaxTimeout()
 	}
@@ -201,8 +206,8 @@ func (n *Node) checkWatch() (next Instant) {
 	}
 	next, n.ready.WatchTimedOut = n.watch.check(since, n.now)
 
-	// A timeout counts as a failed request only before the first snapshot. Later, the watch may simply have
-	// had no changes to report.
+	// A watch that times out before the first snapshot is evidence of an outage. A later timeout is not,
+	// because the watch may simply have had no changes to report.
 	if n.ready.WatchTimedOut > 0 && !n.watch.synced {
 		n.recovery.noteFailure(n.now)
 	}

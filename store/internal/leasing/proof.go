@@ -12,16 +12,21 @@ import (
 // Death describes the end of another node's process, as observed on the same host. See
 // docs/design/proof-of-death.md.
 type Death struct {
-	At     time.Time // when the process ended, for the history; the write may come much later
-	Closed bool      // the node shut down cleanly, but could not mark its session as ended
+	// At is when the process ended. The histories of the node's ids show this time as the end of its leases,
+	// even if its session is marked as ended much later.
+	At time.Time
+
+	Closed bool // the node shut down cleanly, but could not mark its session as ended
 }
 
-// provedDeaths maps node names to the deaths that were proved on this host. It is separate from the
-// sessionTable, because a roll call may be waiting for a dead node whose session the server has lost.
+// provedDeaths holds the deaths that were proved on this host, by node name. They cannot be kept in the
+// sessionTable alone, because the server may have lost a dead node's session. The proof is then still needed,
+// so that roll calls stop waiting for that node.
 type provedDeaths map[string]Death
 
-// add records the death of a node. It also forgets the deaths of nodes that no longer matter, because they
-// are not in peers (see census.peers).
+// add records the death of a node. The argument peers contains the nodes that have a live session or still
+// have to answer a roll call. add forgets the earlier deaths of all other nodes, because those proofs are no
+// longer needed.
 func (d provedDeaths) add(node string, death Death, peers map[string]int) {
 	maps.DeleteFunc(d, func(node string, _ Death) bool { return peers[node] == 0 })
 	d[node] = death
@@ -68,13 +73,13 @@ const minRing = 4
 // with the lowest key. The slice is not sorted.
 type ring []*session
 
-// ringOf returns the ring: all holders and heirs whose death can be proved, plus enough other nodes to reach
-// minRing. The remaining nodes stay out, because monitoring costs a connection and their deaths do not block
-// any id.
+// ringOf returns the ring. It contains all holders and heirs whose death store.DeathProver could prove, plus
+// enough other nodes to reach minRing. The remaining nodes stay out, because monitoring costs a connection
+// and their deaths do not block any id.
 //
-// Membership depends only on the stored records, so that all nodes compute the same ring. If nodes disagreed,
-// the holder could go unmonitored: one node would leave that task to a second node, which does not consider
-// itself a member.
+// Membership depends only on the stored records, so that all nodes compute the same ring. Otherwise node A
+// could expect node B to monitor the holder, while B does not consider itself a member. Nobody would then
+// monitor the holder.
 func ringOf(sessions *sessionTable, self *session) ring {
 	mayJoin := func(s *session) bool { return s == self || (!s.Ended && s.Process != "") }
 	members := make(ring, 0, minRing)

@@ -34,7 +34,10 @@ type Record struct {
 	session       sessionValue
 	id            idValue
 	checkpoint    checkpointValue
-	isDecoded     bool // the value came from the server, so the record exists even if all its fields are zero
+
+	// isDecoded is true if the value was read from the server. It distinguishes a stored value whose fields
+	// are all zero from a record without a value.
+	isDecoded bool
 
 	// unreadable is the error from parsing the stored text, or nil. If it is set, the decoded fields above
 	// contain only what Record.salvage could extract.
@@ -48,21 +51,38 @@ type sessionValue struct {
 	Process string    `json:"process,omitempty"` // identifies the owner's process to store.DeathProver
 	Since   time.Time `json:"since"`
 	TTL     int64     `json:"ttl_ms"`
-	Beat    uint64    `json:"beat"`               // grows with each renewal; normally a timestamp: see lastRenewal
-	Ended   bool      `json:"ended,omitempty"`    // the session was expired or closed; this is final
-	Closed  bool      `json:"closed,omitempty"`   // the node shut down cleanly, as opposed to dying
-	Format  int       `json:"format,omitempty"`   // the version of the record format (release.Format); 0 means 1
-	Release string    `json:"release,omitempty"`  // the owner's release of Highlander
-	Delay   int64     `json:"delay_ms,omitempty"` // the poll interval of the owner's watch; 0 if it does not poll
+
+	// Beat identifies a renewal, and grows with each one. It is the time of the renewal in Unix milliseconds,
+	// except in release 0.1, which uses a counter.
+	Beat uint64 `json:"beat"`
+
+	Ended   bool   `json:"ended,omitempty"`    // the session was expired or closed; this is final
+	Closed  bool   `json:"closed,omitempty"`   // the node shut down cleanly, as opposed to dying
+	Format  int    `json:"format,omitempty"`   // the version of the record format (release.Format); 0 means 1
+	Release string `json:"release,omitempty"`  // the owner's release of Highlander
+	Delay   int64  `json:"delay_ms,omitempty"` // the poll interval of the owner's watch; 0 if it does not poll
 
 	// Releases up to 0.3 neither write nor read the following fields.
-	Interval int64         `json:"interval_ms,omitempty"` // the owner's renewal interval as a holder; 0 on a slow server
-	RideOut  int64         `json:"ride_out_ms,omitempty"` // Config.RideOut; cleared at the session's end unless a child may still run
-	RollCall rollCallValue `json:"roll_call,omitzero"`
-	Answer   uint64        `json:"answer,omitempty"` // the answer to a roll call, or 0: see Node.rollCallAnswer
-	Hint     string        `json:"hint,omitempty"`   // a note about the node for status: see highlander.Member.Hint
 
-	// Crowd announces the session's rest. Releases up to 0.6 neither write nor read it.
+	// Interval is how often the owner renews while it holds an id. It is 0 while the owner renews less often
+	// than usual because the server is slow.
+	Interval int64 `json:"interval_ms,omitempty"`
+
+	// RideOut is the owner's Config.RideOut. When the session is marked as ended, RideOut is cleared if the
+	// owner cannot have a running child. Otherwise it is kept, so that "highlander status" can show how long
+	// the children may keep running.
+	RideOut int64 `json:"ride_out_ms,omitempty"`
+
+	RollCall rollCallValue `json:"roll_call,omitzero"`
+
+	// Answer is nonzero if the owner is answering a roll call, which means that its leases and checkpoints
+	// are stored. The value is the highest token that the owner knows.
+	Answer uint64 `json:"answer,omitempty"`
+
+	Hint string `json:"hint,omitempty"` // a note about the node for status: see highlander.Member.Hint
+
+	// Crowd announces how long the owner rests between two renewals in a crowd. Releases up to 0.6 neither
+	// write nor read it.
 	Crowd crowdValue `json:"crowd,omitzero"`
 
 	unknown unknownFields
@@ -77,30 +97,42 @@ type idValue struct {
 	Meta     string    `json:"meta,omitempty"`      // AcquireOptions.Meta of the holder
 	Heir     string    `json:"heir,omitempty"`      // the key of the next holder's session, or "" for nobody
 	HeirMeta string    `json:"heir_meta,omitempty"` // AcquireOptions.Meta of the heir
-	Move     uint64    `json:"move,omitempty"`      // equals Token if the holder is asked to release the id
-	Format   int       `json:"format,omitempty"`    // the version of the record format (release.Format); 0 means 1
+
+	// Move is a request that the holder release the id. It contains the token of the lease to be released, so
+	// the request applies only while Move equals Token.
+	Move uint64 `json:"move,omitempty"`
+
+	Format int `json:"format,omitempty"` // the version of the record format (release.Format); 0 means 1
 
 	// Safety does not depend on the following fields. Release 0.1 drops them when it rewrites the record.
 	HolderRank placement.Rank `json:"holder_rank,omitzero"`
 	HeirRank   placement.Rank `json:"heir_rank,omitzero"`
-	Placed     uint64         `json:"placed,omitempty"` // equals Move if the move request came from placement; 0 if it came from an operator
-	Busy       uint64         `json:"busy,omitempty"`   // equals Token if claim.pinned has blocked a move that spreading requested
-	Idle       idleValue      `json:"idle,omitzero"`
-	Finished   bool           `json:"finished,omitempty"`  // the holder's child has finished its work
-	Failures   int            `json:"failures,omitempty"`  // the child's failure count: see highlander.IDStatus.Failures
-	Forgotten  bool           `json:"forgotten,omitempty"` // an operator has retired the id
-	Message    message        `json:"message,omitzero"`
-	History    history        `json:"history,omitempty"`
-	Failure    failure        `json:"failure,omitempty"`
+
+	// Placed tells who requested the move. It equals Move for a request from placement, and is 0 for a
+	// request from an operator.
+	Placed uint64 `json:"placed,omitempty"`
+
+	// Busy tells the other nodes that spreading has requested a move, but the holder has postponed it because
+	// the lease was pinned. Like Move, it contains a token, and applies only while it equals Token.
+	Busy uint64 `json:"busy,omitempty"`
+
+	Idle      idleValue `json:"idle,omitzero"`
+	Finished  bool      `json:"finished,omitempty"`  // the holder's child has finished its work
+	Failures  int       `json:"failures,omitempty"`  // how many times in a row the child has failed
+	Forgotten bool      `json:"forgotten,omitempty"` // an operator has retired the id
+	Message   message   `json:"message,omitzero"`
+	History   history   `json:"history,omitempty"`
+	Failure   failure   `json:"failure,omitempty"`
 
 	unknown unknownFields
 }
 
-// idleValue tells status that the holder named in an id's record is not running a child, because it is
-// waiting for a pause to end.
+// idleValue marks the holder in an id's record as idle. During a pause, a node can be named as the holder but
+// can neither begin a lease nor release the id. The mark keeps "highlander status" from showing a running
+// child.
 type idleValue struct {
-	Token uint64              `json:"token"`        // the idleValue applies only while this equals idValue.Token
-	End   highlander.LeaseEnd `json:"end,omitzero"` // how the holder's lease ended; zero if the lease never began
+	Token uint64              `json:"token"`        // the id's token when the mark was set; a new token voids the mark
+	End   highlander.LeaseEnd `json:"end,omitzero"` // how the lease with that token ended; zero if it never began
 }
 
 // setHeir replaces the heir. It also withdraws any move that placement requested for the previous heir, but
@@ -160,10 +192,11 @@ func (r Record) Key() string { return r.key }
 func (r Record) Revision() string { return r.revision }
 
 // Urgency is the priority with which the driver sends a write. Renewals go first, because leases depend on
-// them. A write that ends a session goes last, so that the session's leases are released first.
+// them. A write that ends a session goes last, so that a node that shuts down releases its ids before it ends
+// its session.
 type Urgency int
 
-// The urgencies, the highest first.
+// The values of Urgency, from most urgent to least urgent.
 const (
 	Renewal Urgency = iota
 	IDChange

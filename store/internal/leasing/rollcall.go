@@ -13,9 +13,9 @@ import (
 // releases up to 0.3 never answer.
 type rollCall struct {
 	until    Instant          // when the roll call times out
-	awaited  []awaitedSession // sorted by nodeKey and key, so that the sessions of a node are adjacent
-	renewals map[string]int   // the number of renewals seen since the loss, by session key
-	answered map[string]bool  // the nodes that have answered, by Config.Key
+	awaited  []awaitedSession // the sessions that have not answered, sorted by nodeKey and then by key
+	renewals map[string]int   // by session key, the number of renewals seen since the roll call began
+	answered map[string]bool  // the Config.Key of each node that has answered
 }
 
 // awaitedSession is a session that has not answered.
@@ -32,7 +32,7 @@ type rollCallValue struct {
 	Session string `json:"session,omitempty"` // the key of that node's session
 }
 
-// awaitAll makes the roll call wait for every session that may hold a lease.
+// awaitAll calls await for every session that is stored or that an id's record names.
 func (r *rollCall) awaitAll(sessions *sessionTable) {
 	for _, s := range sessions.byKey {
 		if s.isOnRecord() {
@@ -41,9 +41,9 @@ func (r *rollCall) awaitAll(sessions *sessionTable) {
 	}
 }
 
-// await adds session s to the awaited sessions or removes it, according to the state of s. A session that has
-// ended or is defunct (see session.defunct) cannot hold a lease, so the roll call does not wait for it. A
-// clean shutdown counts as the answer for all of a node's sessions.
+// await updates whether the roll call waits for session s. The roll call does not wait for an ended or
+// defunct session, because such a session cannot hold a lease. If s shows that its node has shut down
+// cleanly, the roll call stops waiting for that node's other sessions too.
 func (r *rollCall) await(s *session) {
 	node := nodeKey(s.key)
 	i, isAwaited := r.find(node, s.key)

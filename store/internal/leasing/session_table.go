@@ -28,10 +28,13 @@ type sessionTable struct {
 	census census
 	ttls   ttlTracker
 
-	nodes        int // the size of the cluster: see updateTotals
-	crowd        crowd
-	isSweepDue   bool // requestSweep was called since the last takeSweep
-	turnsChanged bool // t.crowd has changed, or t.urgent has changed in a crowd, since the last takeTurnsChanged
+	nodes      int // the size of the cluster: see updateTotals
+	crowd      crowd
+	isSweepDue bool // requestSweep was called since the last takeSweep
+
+	// turnsChanged is true if this node's turns may have changed since the last takeTurnsChanged. Turns
+	// depend on t.crowd, and in a crowd also on the sessions in t.urgent.
+	turnsChanged bool
 	wasResting   bool // this node was resting at the last takeTurnsChanged
 }
 
@@ -95,9 +98,10 @@ func (t *sessionTable) requestSweep() { t.isSweepDue = true }
 // takeSweep returns the sessions to check in a sweep. It returns nil unless the cluster is a crowd and
 // requestSweep was called since the last takeSweep.
 //
-// A sweep is the occasional check of the sessions that are not in t.urgent. In a crowd, those sessions are
-// expired and deleted only in a sweep. A node requests a sweep after its own renewal, so few nodes attempt
-// the same write. To reduce conflicts further, each node's list starts after its own key.
+// In a crowd, Ready normally checks only the sessions in t.urgent. A sweep is an occasional check of all
+// other sessions, to find those that must be expired or deleted. Each node sweeps after its own renewal, so
+// nodes sweep at different times and rarely attempt the same write. To reduce conflicts further, each node
+// begins with the session whose key follows its own.
 func (t *sessionTable) takeSweep(self *session) []*session {
 	isDue := t.isSweepDue && t.crowd.exists()
 	if t.isSweepDue = false; !isDue {
@@ -125,8 +129,8 @@ func (t *sessionTable) getOrNil(key string, now Instant) *session {
 	return t.get(key, now)
 }
 
-// apply updates a session from its reported record. The argument synced is false while this node applies its
-// first snapshot.
+// apply updates a session from the record that the watch has reported. The argument synced is false if the
+// record is part of this node's first snapshot.
 func (t *sessionTable) apply(s *session, r Record, synced bool, now Instant) {
 	t.ttls.noteChange(s.sessionValue, r.session, now)
 	t.census.noteChange(s.sessionValue, r.session)
@@ -138,8 +142,8 @@ func (t *sessionTable) apply(s *session, r Record, synced bool, now Instant) {
 	t.updateUrgent(s)
 }
 
-// forgetDeleted removes a session from the table once its record is deleted and no id names it. It reports
-// whether it removed any session.
+// forgetDeleted removes from the table the sessions that are neither stored nor named by an id. It keeps
+// self, and any session with a write in progress. It reports whether it removed any session.
 func (t *sessionTable) forgetDeleted(self *session, now Instant) (found bool) {
 	for _, s := range t.urgent {
 		if s != self && !s.isOnRecord() && !s.isBeingWritten(now) {
@@ -184,9 +188,11 @@ func (t *sessionTable) noteDeath(node string, death Death, ahead int, self *sess
 	}
 }
 
-// updateTotals recomputes the longest TTL, the cluster size and the crowd after a batch of records was
-// applied. The size does not decrease during a roll call, because the server may have lost the sessions of a
-// crowd whose nodes are about to answer.
+// updateTotals recomputes the longest TTL, the cluster size and t.crowd. Call it after applying the sessions
+// in a report of the watch.
+//
+// The cluster size does not decrease during a roll call. The server may have lost the sessions of a whole
+// crowd, but those nodes still exist and are about to answer.
 func (t *sessionTable) updateTotals(inRollCall bool, now Instant) {
 	t.ttls.update(now)
 	if !inRollCall || t.census.nodes() > t.nodes {
@@ -225,9 +231,10 @@ func (t *sessionTable) longestDelay() (delay time.Duration) {
 	return delay
 }
 
-// turn returns how long this node waits before it writes the record s, so that nodes that want to make the
-// same write do not conflict (rule Take turns). The heir goes first. The other nodes follow at intervals of
-// turnTime, up to maxTurnWait. Their order is pseudo-random, and differs for each record and token.
+// turn returns how long this node waits before it writes the record s. The wait differs between nodes, so
+// that nodes that want to make the same write do not conflict (rule Take turns). The heir does not wait.
+// Every other node waits turnTime for each node ahead of it, up to a total of maxTurnWait. The order of those
+// nodes is pseudo-random, and differs for each record and token.
 func (t *sessionTable) turn(s *stored, self, heir *session, token uint64) time.Duration {
 	if heir == self {
 		return 0
@@ -257,8 +264,9 @@ func (t *sessionTable) isResponsive(s *session, now Instant) bool {
 	return !isGone(s) && now < s.silentFrom(s.changedAt).Add(t.timeout(s)/2)
 }
 
-// confirmsExpiry reports whether the record r confirms that this node has expired s, a session of another
-// node. The result is used only for the log. It is false if the other node already has a new live session.
+// confirmsExpiry reports whether the record r shows that this node has succeeded in expiring s, a session of
+// another node. The result decides only whether the expiry is logged. It is false if the other node already
+// has a new live session, because that node is not gone.
 func (t *sessionTable) confirmsExpiry(s *session, r Record) bool {
 	endsNow := !s.Ended && r.session.Ended
 	wasWrittenHere := s.retryAt != 0
@@ -293,9 +301,11 @@ func (t *sessionTable) hasEnded(node string) bool {
 	return false
 }
 
-// latestOf returns the newest live session of the node with the given name, among the sessions that are being
-// renewed. It returns nil if there is none. The result is the target of a move, so latestOf skips all
-// sessions of the holder's node. That node may have a second session after an outage.
+// latestOf finds the session to which an operator's move should hand an id, given the name of the target
+// node. It returns that node's newest live session that is being renewed, or nil if there is none.
+//
+// An id must not move to the node that already holds it. That node may have a second session after an outage,
+// so latestOf skips all of that node's sessions.
 func (t *sessionTable) latestOf(name string, holder *session, isRenewing func(*session) bool) (latest *session) {
 	for _, s := range t.byKey {
 		if s.Node == holder.Node || !s.isLive() || !isRenewing(s) || !nodename.Is(s.Node, name) {

@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// ttlOf returns the TTL in a session's value, capped at MaxTTL. It prefers Crowd.TTL, because a resting node
-// inflates sessionValue.TTL (see announceRest). It returns zero if the TTL is missing or below MinTTL.
+// ttlOf returns the true TTL of a session, capped at MaxTTL. It returns zero if the TTL is missing or below
+// MinTTL. The true TTL is in Crowd.TTL if that is set, because a resting node stores a longer time in
+// sessionValue.TTL for older releases to read.
 func ttlOf(value sessionValue) time.Duration {
 	ttl := cmp.Or(value.Crowd.TTL, value.TTL)
 	if ttl < MinTTL.Milliseconds() {
@@ -15,14 +16,17 @@ func ttlOf(value sessionValue) time.Duration {
 	return time.Duration(min(ttl, MaxTTL.Milliseconds())) * time.Millisecond
 }
 
-// ttlTracker tracks the longest TTL in the cluster. A node waits that long whenever it cannot tell who holds
-// a lease. Only the TTLs of nodes that may still hold a lease count, so that a node that used a long TTL last
-// month does not lengthen today's pauses.
+// ttlTracker tracks the longest TTL in the cluster. If a node cannot tell who holds a lease, it waits that
+// long for the lease to run out. The tracker considers only sessions that are live or were live until
+// recently. Otherwise a node that used a long TTL last month would lengthen today's pauses.
 type ttlTracker struct {
-	own       time.Duration
-	longest   time.Duration             // the longest TTL as of the last update; at least this node's own TTL
-	live      map[time.Duration]int     // the number of live sessions with each TTL
-	lingering map[time.Duration]Instant // until when each TTL of a former session still counts: see noteChange
+	own     time.Duration
+	longest time.Duration         // the longest TTL as of the last update; at least this node's own TTL
+	live    map[time.Duration]int // the number of live sessions with each TTL
+
+	// lingering contains the TTLs of sessions that were live until recently. It maps each TTL to the time
+	// until which that TTL is still included in longest.
+	lingering map[time.Duration]Instant
 }
 
 func newTTLTracker(own time.Duration) ttlTracker {
@@ -30,7 +34,8 @@ func newTTLTracker(own time.Duration) ttlTracker {
 }
 
 // noteChange updates the tracker when a session's value changes from before to after. If a live session ends,
-// disappears or now shows a shorter TTL, its old TTL still counts for a while.
+// disappears or changes to a shorter TTL, noteChange moves its old TTL to t.lingering, so that the longest
+// TTL does not drop at once.
 func (t *ttlTracker) noteChange(before, after sessionValue, now Instant) {
 	t.count(after, +1)
 	t.count(before, -1)
@@ -41,9 +46,10 @@ func (t *ttlTracker) noteChange(before, after sessionValue, now Instant) {
 		return
 	}
 
-	// A session whose record has disappeared may still hold leases, so it keeps counting for the length of
-	// its own TTL. An ended session does not hold leases, but its node may be about to begin a new session.
-	// It keeps counting for a shorter time, the length of this node's TTL.
+	// If the record has disappeared or shows a shorter TTL, the session's leases may still last for the old
+	// TTL, so remember the old TTL for that long. An ended session has no leases, but its node may be about
+	// to begin a new session. In that case, remember the old TTL only for the length of this node's own TTL,
+	// which is shorter.
 	until := now.Add(ttl)
 	if after.Ended {
 		until = now.Add(t.own)
