@@ -10,9 +10,9 @@ import (
 
 // claimTable holds this node's claims, and moves each from waiting to holding to released.
 //
-// Normally a lease ends when the session does. All such leases share one end time, so the cost of a renewal
-// does not depend on the number of leases. A lease gets a fixed end of its own (claim.ownEnd) when it is
-// lost, or while the id's record is damaged.
+// Normally each renewal of the session extends all leases. The leases therefore share one end time, and the
+// cost of a renewal does not depend on their number. Renewals do not extend a lease that is lost, or whose
+// id's record is missing or damaged. Such a lease has its own end time, claim.ownEnd.
 type claimTable struct {
 	node     string             // Config.Name
 	byNumber map[ClaimID]*claim // the claims for which Release has not been called yet
@@ -30,14 +30,15 @@ type claimTable struct {
 type idClaims struct {
 	waiting   []*claim // in call order; the first gets the next lease
 	lease     *claim   // the claim whose child is running or stopping; nil if there is none
-	releasing []*claim // claims that were released, until the id's record no longer shows their lease
+	releasing []*claim // released claims whose lease is still in the id's record
 
 	// The field ended describes this node's last lease of the id. It is kept until the id's record shows a
 	// higher token.
 	ended *endedLease
 
-	// The field lost describes this node's last lease of the id that was lost or that ended during an outage.
-	// It is kept until Node.amendHistory has corrected the lease's entry in the id's history.
+	// The field lost describes a lease of the id that this node lost, or released during an outage. The next
+	// holder may have written a guess about that lease's end to the id's history. The field is kept until
+	// Node.amendHistory has corrected the guess.
 	lost *endedLease
 }
 
@@ -47,14 +48,14 @@ type endedLease struct {
 	token     uint64
 	at        Instant
 	lostAt    Instant   // when the lease was lost; zero if it was released normally
-	began     time.Time // when the lease began: see claim.began
+	began     time.Time // when the lease began; used to find its entry in the history
 	end       highlander.LeaseEnd
 	condition highlander.Condition
 	extended  bool // rule Ride out was extending the lease when it was lost or released
 }
 
-// noteSuccessor records an overlap for the history if the next lease of the id began while this lease was
-// still riding out an outage. In that case two children ran at once.
+// noteSuccessor is given the time at which the id's next lease began. If this node was then still riding out
+// an outage with lease e, two children ran at once. noteSuccessor records that overlap for the history.
 func (e *endedLease) noteSuccessor(nextBegan time.Time) {
 	if e.extended && nextBegan.Before(e.end.Time) && e.end.OverlapSince.IsZero() {
 		e.end.OverlapSince = nextBegan
@@ -87,8 +88,8 @@ func (t *claimTable) grant(id *idState, now Instant) Lease {
 	return Lease{Claim: c.number, Token: c.token, Failure: id.Failure.parse(), WasForgotten: c.token == id.tokenAfterForget}
 }
 
-// detach fixes the end of a lease at its current value, so that further renewals of the session do not extend
-// it.
+// detach keeps further renewals of the session from extending a lease. The lease keeps the end time that it
+// has now.
 func (t *claimTable) detach(c *claim) Lease {
 	t.setOwnEnd(c, t.sharedEnd)
 	return Lease{Claim: c.number, Token: c.token, End: c.ownEnd}
@@ -107,8 +108,8 @@ func (t *claimTable) attach(c *claim) Lease {
 func (t *claimTable) expire(c *claim, v *validity, now Instant) Loss {
 	t.lose(c, cmp.Or(c.ownEnd, v.end()), v, now)
 
-	// Normally expire is called as soon as the child must be told to stop. If the call is more than maxDelay
-	// late, this process was frozen, so the history must not report a lost connection to the server.
+	// Choose the reason for the history. If expire is called on time, the server has failed to confirm a
+	// renewal. If the call is more than maxDelay late, this process was frozen, and the server may be fine.
 	const maxDelay = time.Second
 	c.disconnected = now.Sub(stopAt(c.ownEnd, c.StopWithin)) < maxDelay
 	return Loss{Claim: c.number, End: c.ownEnd}
@@ -131,7 +132,8 @@ func (t *claimTable) lose(c *claim, end Instant, v *validity, now Instant) {
 	c.stopping, c.lostAt, c.extended = true, now, v.isExtended()
 }
 
-// end ends a lease, and saves its outcome in idClaims.ended for a later write to the id's record.
+// end removes a lease from its id, and returns when and why the lease ended. It also saves that outcome in
+// idClaims.ended, so that it can be written to the id's record later.
 func (t *claimTable) end(c *claim, v *validity, clock clock) highlander.LeaseEnd {
 	t.setOwnEnd(c, t.leaseEnd(c))
 	if !c.stopping {
@@ -168,8 +170,8 @@ func (t *claimTable) isHolding() bool { return len(t.renewing) > 0 }
 // leaseEnd returns the end of a lease as it was last reported to the driver.
 func (t *claimTable) leaseEnd(c *claim) Instant { return cmp.Or(c.ownEnd, t.sharedEnd) }
 
-// firstStopAt returns the earliest time at which a child must be told to stop. It considers the leases that
-// are renewed with the session, and assumes that they end at the given instant.
+// firstStopAt returns when the first child must be told to stop if the leases end at the given instant. It
+// ignores the leases that have their own end time (claim.ownEnd).
 func (t *claimTable) firstStopAt(end Instant) Instant {
 	first := Never
 	for stopWithin := range t.renewing {
@@ -186,8 +188,8 @@ func stopAt(end Instant, stopWithin time.Duration) Instant {
 
 func (t *claimTable) setSharedEnd(end Instant) { t.sharedEnd = end }
 
-// setOwnEnd gives a lease a fixed end, or makes it use sharedEnd again if end is zero. It keeps t.renewing up
-// to date.
+// setOwnEnd sets the time at which a lease ends, regardless of later renewals of the session. If end is zero,
+// renewals extend the lease again. setOwnEnd keeps t.renewing up to date.
 func (t *claimTable) setOwnEnd(c *claim, end Instant) {
 	if c.ownEnd == 0 {
 		t.countRenewing(c.StopWithin, -1)

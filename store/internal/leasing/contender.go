@@ -7,19 +7,22 @@ import (
 )
 
 const (
-	// heirHeadStart is how long a node leaves a free id to the heir, if the heir is the better candidate.
+	// heirHeadStart is how long other nodes wait before they take a free id, so that the heir can take it
+	// first. They wait only if placement prefers the heir.
 	heirHeadStart = time.Second
 
-	// rankSettleTime is how long an id's record must be unchanged before the heir may preempt the holder. The
-	// ranks in a record that has just changed may be missing: a node of release 0.1 drops them when it
-	// rewrites the record, and the holder and heir need time to write them back.
+	// rankSettleTime is how long an id's record must be unchanged before the heir may ask a holder with a
+	// lower priority to move. A node of release 0.1 drops both nodes' priorities when it rewrites the record.
+	// The delay gives the holder and heir time to write them back.
 	rankSettleTime = time.Second
 )
 
 // contender decides how this node competes for an id that it waits for: whether to become the heir, whether
 // to ask the holder to move, and how long to leave a free id to other nodes. It acts for the id's first
-// waiting claim, and compares that claim's rank with the heir's rank in the record. A contender is built for
-// a single decision.
+// waiting claim. A contender is built for a single decision.
+//
+// Nodes are compared by rank (placement.Rank). A node's rank for an id depends mainly on its priority, but a
+// node that has just given the id up ranks last. The id's record stores the ranks of the holder and heir.
 //
 // A contender never writes a new holder to a record, so placement cannot cause two holders.
 type contender struct {
@@ -51,9 +54,10 @@ func (c contender) rankChangesAt(id *idState) Instant {
 func (c contender) turnFor(id *idState, notBefore Instant) Instant {
 	from, turn := max(notBefore, id.changedAt), c.sessions.turn(&id.stored, c.self, id.heir, id.Token)
 
-	// A node that is not resting restarts its wait at each renewal of the holder. A resting node must not,
-	// because its wait can be longer than the holder's renewal interval, so it might never write. It restarts
-	// its wait only when the id's record changes, or when the session of the holder or heir ends.
+	// The wait normally restarts whenever the holder's session changes, even by a renewal. A resting node's
+	// wait can be longer than the time between two renewals, so it might never finish. A resting node
+	// therefore restarts its wait only when the id's record changes, or when the session of the holder or
+	// heir ends.
 	if c.restingCrowd.exists() {
 		wait := c.restingCrowd.turn(id.hash ^ c.self.hash ^ id.Token)
 		return max(from, endedAt(id.holder), endedAt(id.heir)).Add(turn + wait)
@@ -71,9 +75,9 @@ func (c contender) create(id *idState) plan {
 	return writeAt(c.turnFor(id, id.changedAt), idValue{Token: firstToken})
 }
 
-// compete plans the next write for an id that another node holds. This node becomes the heir if there is none
-// or if it outranks the heir (rule Heir). As the heir, it keeps its rank up to date and may preempt the
-// holder.
+// compete plans the next write for an id that another node holds. This node becomes the heir if the id has no
+// heir, or if this node has a better rank than the heir (rule Heir). If this node is already the heir, it
+// updates its rank in the record, or asks a holder with a lower priority to move.
 func (c contender) compete(id *idState, notBefore Instant) plan {
 	switch {
 	case isGone(id.heir):
@@ -103,8 +107,8 @@ func (c contender) asHeir(id *idState) idValue {
 }
 
 // resign plans to remove this node as the heir of an id that it no longer waits for, so that another node can
-// become the heir. During an operator's move this node stays the heir: the holder is about to hand it the id,
-// and this node then releases the id.
+// become the heir. If an operator has requested a move, this node stays the heir. It is then about to receive
+// the id, and will release the id in turn.
 func (c contender) resign(id *idState) plan {
 	if id.heir != c.self || id.isMovingByOperator() {
 		return waitUntil(Never)
@@ -114,8 +118,8 @@ func (c contender) resign(id *idState) plan {
 	return writeAt(c.now, value)
 }
 
-// preempt plans to ask a holder with a lower priority to move, once this node has waited for
-// Placement.PreemptAfter. It is called only on the heir.
+// preempt plans a move request if this node has a higher priority than the holder. The request is due once
+// this node has waited for Placement.PreemptAfter. This node must be the id's heir.
 func (c contender) preempt(id *idState) plan {
 	p := waitUntil(c.rankChangesAt(id))
 	if own := c.candidate(id); own.MayPreempt(id.HolderRank) && !id.Finished && !id.isMoving() {
@@ -126,16 +130,16 @@ func (c contender) preempt(id *idState) plan {
 	return p
 }
 
-// takesAt returns when this node may take a free id. Worse candidates wait longer, so that a better candidate
-// takes the id first. reconnectDeadline is the result of recovery.reconnectDeadline, and is zero unless an
-// outage has just ended.
+// takesAt returns when this node may take a free id. Nodes with a worse rank wait longer, so that the best
+// node takes the id first. reconnectDeadline is the time by which all nodes should have reconnected after an
+// outage. It is zero unless an outage has just ended.
 func (c contender) takesAt(id *idState, notBefore, reconnectDeadline Instant) Instant {
 	isSpread, followsOutage := id.waiting[0].Placement.Spread, reconnectDeadline != 0
 	at := c.turnFor(id, notBefore)
 
-	// After an outage, the last holder of a spread id takes the id back without giving the heir a head start.
-	// The heir would not use the head start, because it leaves the id to the last holder: see
-	// awaitsBetterNode.
+	// After an outage, a spread id should return to its last holder, so that node does not give the heir a
+	// head start. If the heir has a better rank, the check of awaitsBetterNode below still lets the heir go
+	// first.
 	if takesBack := isSpread && followsOutage && id.wasLastHeldBy(c.node); !takesBack {
 		at = at.Add(c.headStart(id))
 	}
@@ -148,8 +152,8 @@ func (c contender) takesAt(id *idState, notBefore, reconnectDeadline Instant) In
 	return at
 }
 
-// headStart returns how long this node waits, in addition to its turn, so that a better candidate can take a
-// free id first.
+// headStart returns how long this node waits, in addition to its turn, before it takes a free id. The wait
+// lets a node that placement prefers take the id first.
 func (c contender) headStart(id *idState) time.Duration {
 	if id.heir == c.self {
 		return 0
@@ -165,19 +169,17 @@ func (c contender) headStart(id *idState) time.Duration {
 	return 0
 }
 
-// awaitsBetterNode reports whether this node should leave a free id to the id's last holder or heir after an
-// outage. That is the case if the holder or heir is a better candidate than this node, because it may just be
-// slower to reconnect.
+// awaitsBetterNode reports whether placement prefers the last holder or the heir of a free id to this node.
+// After an outage, this node should wait for such a node, which may just be slower to reconnect.
 func (c contender) awaitsBetterNode(id *idState) bool {
 	mayReturn := func(s *session) bool { return s != nil && !s.Closed && s.Node != c.node }
 	own := c.rank(id)
 	betterHolder := mayReturn(id.holder) && id.HolderRank.Regains(own)
 	switch {
 	case id.wasLastHeldBy(c.node):
-		// This node was the last holder. It may rank last because its child failed during the outage, but
-		// ignore that here. The other nodes cannot know of the failure, so they are waiting for this node. If
-		// this node also waited for them, all waits would time out, and the first node to reconnect would get
-		// all ids.
+		// This node was the last holder, so the other nodes are waiting for it. They cannot know whether its
+		// child failed during the outage, so ignore such a failure here too. Otherwise the nodes would wait
+		// for each other until the deadline, and the first node to reconnect would get all ids.
 		own.Last, own.Failed = false, false
 	case id.holder == nil:
 		betterHolder = own.Spread

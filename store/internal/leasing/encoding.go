@@ -81,9 +81,9 @@ func Decode(stored Encoded) Record {
 	switch {
 	case !r.isDecoded:
 	case len(stored.Value) > maxReadLen:
-		// Do not keep any field of an oversized record (see salvage), because a node would write the field
-		// back. Such a write could exceed a size limit of the server. Redis, for example, then disconnects
-		// all subscribers.
+		// Do not salvage any field of an oversized record. The field could be huge, and a node would write it
+		// back. That write could exceed a size limit of the server. Redis, for example, then disconnects all
+		// subscribers.
 		r.unreadable = fmt.Errorf("it has more than %d bytes", maxReadLen)
 		return r
 	case r.isSession():

@@ -25,8 +25,8 @@ func (f failure) parse() *highlander.Failure {
 	return parsed
 }
 
-// updated returns the failure to store after the holder has reported its child's condition. The result is f
-// if condition.Failure is nil, empty if condition.Failure has a zero Time, and otherwise condition.Failure.
+// updated returns the failure to store after the holder has reported its child's condition. Normally
+// condition.Failure replaces f. A nil Failure keeps f, and a Failure with a zero Time clears it.
 func (f failure) updated(condition highlander.Condition) failure {
 	switch {
 	case condition.Failure == nil:

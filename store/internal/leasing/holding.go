@@ -42,8 +42,8 @@ func (h holding) keep(id *idState) plan {
 		return writeAt(h.now, h.heldFor(c))
 	}
 
-	// Refresh Meta and HolderRank. A hand-over copies them from the heir's fields, which may have described a
-	// different claim of this node.
+	// Set Meta and HolderRank from the claim that holds the lease. The previous holder copied them from
+	// HeirMeta and HeirRank, which this node may have written for an earlier claim.
 	isOnProbation := h.now < c.probationEnd
 	value := id.idValue
 	value.Idle = idleValue{}
@@ -53,7 +53,8 @@ func (h holding) keep(id *idState) plan {
 		value.Busy = id.Token
 	}
 
-	// If only the child's condition has changed, delay the write: see conditionDelay.
+	// If only the child's condition has changed, delay the write. A release often follows such a change, and
+	// would have to wait until this write is confirmed.
 	at := h.now
 	if value == id.idValue {
 		at = max(c.conditionAt, id.changedAt).Add(conditionDelay)
@@ -76,9 +77,9 @@ func (h holding) keep(id *idState) plan {
 	return waitUntil(Never)
 }
 
-// markIdle plans a write that marks this node as an idle holder, so that "highlander status" does not show a
-// running child. This is needed during a pause, when the record can name this node as the holder but this
-// node can neither begin a lease nor release the id.
+// markIdle plans to note in the id's record that this node is the holder but is not running a child. That
+// happens during a pause, when this node can neither begin a lease nor release the id. Without the note,
+// "highlander status" would show a running child.
 func (h holding) markIdle(id *idState, at Instant) plan {
 	if id.isIdle() {
 		return waitUntil(Never)

@@ -13,12 +13,18 @@ type idState struct {
 	stored
 	idValue
 	name   string   // the id as users write it
-	holder *session // the session that idValue.Holder names; nil for nobody
-	heir   *session // the session that idValue.Heir names; nil for nobody
+	holder *session // the session that idValue.Holder names; nil if the id has no holder
+	heir   *session // the session that idValue.Heir names; nil if the id has no heir
 
-	topToken         uint64 // the highest token seen; exceeds Token if the record was deleted or reverted
-	usedToken        uint64 // this node's next lease needs a token above this one; never exceeds topToken
-	tokenAfterForget uint64 // the first token after the id was forgotten; 0 unless this node saw that change
+	topToken uint64 // the highest token seen; exceeds Token if the record was deleted or reverted
+
+	// usedToken is the highest token that this node must not use for a new lease. It never exceeds topToken.
+	usedToken uint64
+
+	// tokenAfterForget is the token with which a forgotten id came back into use. The lease with that token
+	// reports Lease.WasForgotten. The field is zero unless this node saw the record while the id was
+	// forgotten.
+	tokenAfterForget uint64
 
 	pausedUntil  Instant // when the pause of rule Doubt ends; before that, this node does not take or release the id
 	waitReported bool    // Node.reportWait has already told the driver why the id is blocked
@@ -27,15 +33,17 @@ type idState struct {
 	loadTurnKnown bool
 	askedToMove   bool // this node's last write of the record contained a move request
 
-	checkpoints [hooks.NumSlots]*checkpoint // by slot; nil until the watch reports the record or a child uses it
+	// checkpoints holds the state of the id's checkpoints, indexed by hooks.Slot. An entry is nil until the
+	// watch reports that checkpoint, or a child saves or loads it.
+	checkpoints [hooks.NumSlots]*checkpoint
 
 	idClaims
 	agendaEntry
 }
 
-// doubt implements rule Doubt. It must be called before a newly reported value of the id's record is applied.
-// If that value shows a different lease without a higher token, the record was deleted or reverted, and the
-// real holder may still be running its child. doubt then pauses the id until the given instant.
+// doubt pauses the id until the given instant if its record was deleted or reverted, because the real holder
+// may still be running its child (rule Doubt). It detects this when next, the newly reported value of the
+// record, shows a different lease without a higher token. Call doubt before applying next.
 func (id *idState) doubt(next *idValue, lostWrites bool, until Instant) {
 	isSameLease := next.Holder == id.Holder && next.Token == id.Token
 	if isSameLease || next.Token > id.topToken {
@@ -43,9 +51,9 @@ func (id *idState) doubt(next *idValue, lostWrites bool, until Instant) {
 	}
 	id.useToken(id.topToken)
 
-	// Two cases do not need this pause. If the server has lost writes, a roll call protects the holder and
-	// usually ends sooner. If a node is recreating a missing record (rule Missing), the id was already paused
-	// when the record was deleted.
+	// Skip the pause in two cases. If the server has lost writes, a roll call already delays new leases, and
+	// usually ends sooner than this pause would. If next recreates a deleted record (rule Missing), the
+	// deletion has already paused the id.
 	if isCreated := id.revision == "" && next.Token == firstToken; !lostWrites && !isCreated {
 		id.pausedUntil = until
 	}
@@ -111,7 +119,8 @@ func (id *idState) unlink() {
 // namesHolder reports whether the record of an id is intact and names s as its holder.
 func (id *idState) namesHolder(s *session) bool { return id.holder == s && id.unreadable == nil }
 
-// isIdle reports whether the record says that its holder is not running a child: see idleValue.
+// isIdle reports whether the record says that the holder is waiting for a pause to end, and so is not running
+// a child.
 func (id *idState) isIdle() bool { return id.Idle.Token != 0 && id.Idle.Token == id.Token }
 
 // isMoving reports whether the holder has been asked to release the id to its heir.
@@ -125,7 +134,8 @@ func (id *idState) isMovingByOperator() bool { return id.isMoving() && id.Placed
 // is postponed while the lease is pinned, and is withdrawn when the heir changes.
 func (id *idState) isMovingByPlacement() bool { return id.isMoving() && id.Placed == id.Token }
 
-// wasBusy reports whether the record says that the lease was pinned when spreading requested a move.
+// wasBusy reports whether the current holder has postponed a move because its lease was pinned. The holder
+// records this only for spread ids.
 func (id *idState) wasBusy() bool { return id.Busy == id.Token }
 
 // showsEndedLease reports whether the record still shows a lease that has ended on this node.
@@ -156,7 +166,8 @@ func (id *idState) checkpoint(slot hooks.Slot, now Instant) *checkpoint {
 	return id.checkpoints[slot]
 }
 
-// topWriter returns the highest token that has written a checkpoint of the id, or zero.
+// topWriter returns the highest token of the leases that saved the id's checkpoints, or zero if the id has no
+// checkpoint.
 func (id *idState) topWriter() (token uint64) {
 	for _, c := range id.checkpoints {
 		if c != nil {
@@ -167,10 +178,10 @@ func (id *idState) topWriter() (token uint64) {
 }
 
 // turnByLoad returns an extra delay before this node takes a spread id that has neither holder nor heir. The
-// delay grows with the number of less loaded nodes, so that they go first. A node is less loaded if this node
-// holds over 10 % more spread ids than it does. Nodes with similar loads are ordered only by their usual
-// turns. Those turns differ for each id, so a burst of new ids is distributed at once. The result is cached
-// until the record changes.
+// delay lets nodes that hold fewer spread ids go first. The result is cached until the record changes.
+//
+// Differences of up to 10 % are ignored, so that nodes with similar loads are ordered only by their usual
+// turns. That order differs for each id, so a burst of new ids is shared among those nodes at once.
 func (id *idState) turnByLoad(sessions *sessionTable, self *session) time.Duration {
 	if id.loadTurnKnown {
 		return id.loadTurn

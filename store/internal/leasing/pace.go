@@ -6,7 +6,7 @@ const (
 	// fastLatency is the renewal latency up to which the server counts as fast.
 	fastLatency = 100 * time.Millisecond
 
-	// intervalPerLatency is the renewal interval on a slow server, as a multiple of its latency.
+	// intervalPerLatency is multiplied by the latency of a slow server to give the renewal interval.
 	intervalPerLatency = 10
 )
 
@@ -26,9 +26,9 @@ type pace struct {
 
 func (p *pace) noteRenewal(latency time.Duration) { p.last, p.previous = latency, p.last }
 
-// noteNewServer discards the measured latencies after a fail-over or a restart of the server. The
-// measurements may include the outage. The new server would then look slow, and this node would be late to
-// answer the roll call.
+// noteNewServer discards the measured latencies after a fail-over or a restart of the server, because they
+// may include the outage. If it kept them, this node would consider the new server slow and renew less often.
+// That would delay its answer to the roll call.
 func (p *pace) noteNewServer() { p.last, p.previous = 0, 0 }
 
 // slowLatency returns the server's latency if the last two renewals were both slow, and otherwise zero. A
@@ -41,8 +41,8 @@ func (p *pace) slowLatency() time.Duration {
 	return 0
 }
 
-// renewInterval returns the time between two renewals. A holder renews more often than a standby, so that
-// more of its lease is left when an outage begins.
+// renewInterval returns the time between two renewals. A holder renews more often than other nodes, so that
+// its leases have more time left when an outage begins.
 func (p *pace) renewInterval(isHolder bool) time.Duration {
 	if isHolder {
 		return p.slowedDown(p.holderInterval)
@@ -68,9 +68,10 @@ func (p *pace) announcedInterval() time.Duration {
 }
 
 // slowestRenewInterval returns the longest time between two renewals on a slow server. It is a little longer
-// than MaxRenewInterval, which lets the server's queue drain. It must stay below TTL/3. Otherwise watches
-// would time out between renewals (see idleWatchTimeout), and "highlander status" of older releases would
-// consider the renewal overdue.
+// than the limit on a fast server (MaxRenewInterval), so that the server can work off its queue of writes.
+//
+// It must stay below TTL/3. A watch that reports nothing for that long is restarted, and "highlander status"
+// of older releases would consider the renewal overdue.
 func slowestRenewInterval(ttl time.Duration) time.Duration { return ttl * 7 / 24 }
 
 // repeatInterval returns how long this node waits for the watch to confirm a write before it retries the
@@ -78,9 +79,9 @@ func slowestRenewInterval(ttl time.Duration) time.Duration { return ttl * 7 / 24
 func (p *pace) repeatInterval(isHolder bool) time.Duration {
 	expected := p.slowLatency()
 
-	// slowLatency ignores a single slow renewal. Here a single measurement is trusted if it exceeds the
-	// renewal interval, because the next renewal is then sent immediately. If the server is in fact fast,
-	// that renewal corrects the measurement before another outage is likely to begin.
+	// slowLatency needs two slow renewals, because a single one may just have spanned an outage. Here one is
+	// enough if it took longer than the renewal interval. The next renewal is then sent immediately and
+	// measures the latency again, so a wrong estimate is unlikely to last until the next outage.
 	if p.last >= max(p.renewInterval(isHolder), writeTimeout(p.ttl)) {
 		expected = p.last
 	}
@@ -97,10 +98,12 @@ func (p *pace) swapTimeout() time.Duration {
 	return timeout
 }
 
-// firstWatchTimeout returns how long the watch may take to confirm a renewal before it is restarted. Each
-// report of the watch resets watch.timeout to this value, and each restart doubles watch.timeout. The value
-// is capped even if the TTL is long, so that a node does not stay on a dead connection long after the server
-// is back.
+// firstWatchTimeout returns how long this node initially waits for the watch to confirm a renewal. If the
+// wait times out, the node restarts the watch and doubles the timeout. The timeout returns to this value when
+// the watch reports anything.
+//
+// The value is capped even if the TTL is long. Otherwise a node could stay on a dead connection long after
+// the server is back.
 func (p *pace) firstWatchTimeout() time.Duration {
 	return min(idleWatchTimeout(p.ttl), maxFirstWatchTimeout+4*p.last)
 }

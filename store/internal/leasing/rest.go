@@ -7,9 +7,10 @@ const (
 	// neither holder nor heir renew rarely (rule Rest).
 	DefaultCrowdSize = 30
 
-	// maxSweepWrites limits how many resting or ended sessions a node in a crowd expires or deletes at a time
-	// (see sessionTable.takeSweep). Kubernetes takes seconds to process all the sessions that a deploy leaves
-	// behind, and a holder's renewals would queue behind those writes.
+	// maxSweepWrites is how many resting or ended sessions a node in a crowd may expire or delete after each
+	// of its renewals. The remaining sessions are left for later. A deploy leaves many sessions behind.
+	// Kubernetes would take seconds to process them all, and a holder's renewals would queue behind those
+	// writes.
 	maxSweepWrites = 16
 
 	// writesPerLogin is the approximate cost to PostgreSQL of a new connection and its first read, measured
@@ -17,21 +18,27 @@ const (
 	writesPerLogin = 4
 )
 
-// crowdValue is the part of a session that announces a rest. Its presence also shows that the node implements
-// rule Rest, which was added after release 0.6. No node rests until all sessions contain a crowdValue, so
-// nodes write it even in a small cluster. When many nodes then start together, they can rest from their
-// second renewal on.
+// crowdValue is the part of a session that announces a rest.
+//
+// Releases up to 0.6 do not implement rule Rest and do not write a crowdValue. So no node rests until every
+// session contains one. Nodes write it even while the cluster is small. If many nodes start together, their
+// first renewals therefore already allow the crowd to rest.
 type crowdValue struct {
-	TTL  int64 `json:"ttl_ms"`            // the true TTL, which overrides sessionValue.TTL: see announceRest
-	Rest int64 `json:"rest_ms,omitempty"` // the longest time to the next renewal, unless an id names the session
+	// TTL is the session's true TTL. It overrides sessionValue.TTL, which a resting node inflates for the
+	// sake of older releases.
+	TTL int64 `json:"ttl_ms"`
+
+	// Rest is the longest time until the session's next renewal, or zero if the node is not resting. The rest
+	// ends early if the node becomes a holder or heir.
+	Rest int64 `json:"rest_ms,omitempty"`
 }
 
 // announceRest stores the length of a rest, which may be zero, in a renewal.
 //
-// It moves the true TTL to Crowd.TTL, and adds twice the length of the rest to sessionValue.TTL. This keeps
-// "highlander status" of releases up to 0.6 from reporting a resting node as silent. That command reads only
-// sessionValue.TTL, and expects a renewal within half of that time. An old node prevents all rests through
-// its session, but the command has no session.
+// It also moves the true TTL to Crowd.TTL, and adds twice the rest to sessionValue.TTL. This is for
+// "highlander status" of releases up to 0.6, which reports a node as silent if it has not renewed within half
+// of sessionValue.TTL. Nodes of those releases are not affected, because no node rests while one of them has
+// a session. The status command has no session, so it can see resting nodes.
 func (v *sessionValue) announceRest(rest time.Duration) {
 	v.Crowd = crowdValue{TTL: v.TTL, Rest: rest.Milliseconds()}
 	v.TTL = min(v.TTL+2*v.Crowd.Rest, MaxTTL.Milliseconds())
@@ -46,8 +53,9 @@ func restOf(s *session) time.Duration {
 func (s *session) announcesRest() bool { return s.Crowd.Rest > 0 }
 
 // silentFrom returns the instant from which a session's TTL is counted, given the time of its last renewal.
-// That is the end of the session's rest, or the moment at which the session became a holder or heir if that
-// is earlier. The result is never before renewedAt, so a rest never makes a session expire sooner.
+// Normally that is the end of the session's rest. A holder or heir must not rest, so its rest counts only
+// until it became the holder or heir. The result is never before renewedAt, so a rest never makes a session
+// expire sooner.
 func (s *session) silentFrom(renewedAt Instant) Instant {
 	restEnd := renewedAt.Add(restOf(s))
 	if s.isNamed() {
@@ -56,9 +64,9 @@ func (s *session) silentFrom(renewedAt Instant) Instant {
 	return restEnd
 }
 
-// wakesAt returns when a resting session is next renewed, which is at most one rest after renewedAt. Each
-// session renews at its own offset within the rest period. Otherwise nodes that started together would renew
-// together, and all watches would time out in the silence between those bursts.
+// wakesAt returns when a resting session's next renewal is due, which is at most one rest after renewedAt.
+// Each session renews at its own offset within the rest period. Otherwise nodes that started together would
+// renew in bursts. Between the bursts, the watches would have nothing to report and would time out.
 func (s *session) wakesAt(renewedAt Instant) Instant {
 	rest := restOf(s)
 	return renewedAt.Add(rest - time.Duration((uint64(renewedAt)+mix(s.hash)>>1)%uint64(rest)))
@@ -69,16 +77,18 @@ func (s *session) wakesAt(renewedAt Instant) Instant {
 // crowd.turn and crowd.rest then return zero.
 type crowd struct {
 	nodes int
-	limit int           // Config.CrowdSize; always less than crowd.nodes
+	limit int           // Config.CrowdSize; a crowd has more nodes than this
 	ttl   time.Duration // this node's TTL
 }
 
 func (c crowd) exists() bool { return c.nodes > 0 }
 
-// rest returns the time between two renewals of a resting node. With the default limit, all resting nodes
-// together renew at most as often as twelve ordinary standbys would. The rest grows in powers of two so that
-// it rarely changes, because on Kubernetes every distinct session value creates a time series in
-// kube-state-metrics.
+// rest returns the time between two renewals of a resting node. It grows with the number of nodes, up to
+// MaxTTL. With the default CrowdSize, it is chosen so that all resting nodes together write no more than
+// twelve nodes that do not rest.
+//
+// The rest grows by doubling, so that it rarely changes. This matters on Kubernetes, where kube-state-metrics
+// creates a time series for every distinct session value.
 func (c crowd) rest() time.Duration {
 	rest := MaxRenewInterval(c.ttl)
 	for nodes := max(1, c.limit*2/5); nodes < c.nodes; nodes *= 2 {
@@ -90,16 +100,17 @@ func (c crowd) rest() time.Duration {
 // window returns the period over which resting nodes spread their writes when one event prompts all of them
 // to write.
 //
-// The period is capped at TTL/8. A node whose watch timed out after TTL/3 then still renews within TTL/2. A
-// longer gap between renewals would count as an outage: see recovery.steadySince.
+// The period is capped at TTL/8, so that a quiet cluster is not mistaken for an outage. If no node renews for
+// TTL/3, the watches restart, and a resting node renews within this period. The whole gap stays below TTL/2,
+// above which it would count as an outage.
 func (c crowd) window() time.Duration { return min(time.Duration(c.nodes)*turnTime, c.ttl/8) }
 
 // turn returns the extra time that a resting node waits before a write that other nodes could make too (rule
-// Take turns). The argument draw is a hash that selects a point in crowd.window.
+// Take turns). The hash draw determines where in crowd.window this node's write falls.
 //
-// The ordinary turns (see sessionTable.turn) are capped at maxTurnWait, so without this extra time most of a
-// crowd would write at the same moment. Nodes that are not resting wait only for their ordinary turn. They
-// therefore go first, which also keeps the ids on few nodes.
+// An ordinary turn is at most maxTurnWait, so without the extra time most of a crowd would write at the same
+// moment. Nodes that are not resting do not wait the extra time, and so go first. As a result, ids tend to go
+// to nodes that are already holders or heirs, and the other nodes can keep resting.
 func (c crowd) turn(draw uint64) time.Duration {
 	if !c.exists() {
 		return 0
@@ -110,9 +121,11 @@ func (c crowd) turn(draw uint64) time.Duration {
 // loginWindow returns the period over which resting nodes spread their reconnections after an error.
 func (c crowd) loginWindow() time.Duration { return writesPerLogin * c.window() }
 
-// answerTime returns how long all nodes keep answering after a roll call has begun, even if no session
-// announces a roll call any more. Resting nodes run roll calls without announcing them. The last resting node
-// to reconnect still needs to see two renewals from every node (see rollCall.noteRenewal).
+// answerTime returns the minimum time for which the nodes of a crowd keep answering a roll call.
+//
+// Each resting node runs its own roll call when it reconnects, but does not announce it. So the other nodes
+// cannot tell when their answers are no longer needed. They allow enough time for the last resting node to
+// reconnect, and then to see the two renewals that it needs from every node.
 func (c crowd) answerTime() time.Duration {
 	if !c.exists() || c.answerInterval() == 0 {
 		return 0
@@ -120,12 +133,12 @@ func (c crowd) answerTime() time.Duration {
 	return MaxWatchRetry(c.ttl) + c.loginWindow() + 3*c.answerInterval()
 }
 
-// answerInterval returns the renewal interval of a resting node during a roll call. Every node answers, and
-// the server sends every answer to every node. So the interval grows with the square of the cluster size,
-// which keeps the server's load the same as in a cluster of Config.CrowdSize nodes.
+// answerInterval returns the renewal interval of a resting node during a roll call. Nodes answer a roll call
+// in their renewals, and the server sends every renewal to every node. So the interval grows with the square
+// of the cluster size, which keeps the server's load the same as in a cluster of Config.CrowdSize nodes.
 //
-// The result is zero if two renewals would take longer than a TTL. Resting nodes then do not renew any faster
-// than usual, and the roll call times out.
+// An answer takes two renewals, and a roll call times out after a TTL. The result is zero if two renewals do
+// not fit into that time. Resting nodes then renew at their usual rate, and the roll call times out.
 func (c crowd) answerInterval() time.Duration {
 	interval := firstAnswerInterval * time.Duration(c.nodes*c.nodes) / time.Duration(c.limit*c.limit)
 	if 2*interval > c.ttl {

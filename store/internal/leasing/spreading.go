@@ -27,10 +27,11 @@ type spreading struct {
 	enabled       bool    // a claim of this node has asked for Placement.Spread; never reset
 	changed       bool    // a relevant change has occurred since the last round
 	earliestRound Instant // no round runs before this time, which limits the rate of rounds
-	retryAt       Instant // a round is due then, even if nothing has changed; may be Never
+	retryAt       Instant // when to run the next round even if nothing has changed, or Never
 
-	// These fields track recent changes of membership, crashes of this host, and ids that failed after moving
-	// here. After such events, this node requests moves later or requests fewer moves.
+	// These fields make spreading cautious after trouble. This node waits longer before it requests moves if
+	// a node has just joined or left (nodesChangedAt), or if this host has crashed recently (flaps). It
+	// requests fewer moves if children have failed after their ids moved to this node (failedMoves).
 	nodesChangedAt Instant
 	flaps          flaps
 	failedMoves    placement.FailedMoves[Instant]
@@ -45,7 +46,8 @@ func (s *spreading) enable(now Instant) {
 	s.noteChange(now)
 }
 
-// noteChange schedules a round, after at least roundDelay.
+// noteChange schedules a round. The round runs no earlier than roundDelay after the first change since the
+// previous round.
 func (s *spreading) noteChange(now Instant) {
 	if !s.changed {
 		s.changed = true
@@ -90,7 +92,8 @@ func (s *spreading) dueAt() Instant {
 	}
 }
 
-// run runs one round. It returns the bids to write, and when to run another round even if nothing changes.
+// run runs one round of spreading. It returns a bid for each id of which this node should become the heir. It
+// also returns when to run another round even if nothing changes.
 func (s *spreading) run(own contender, ids idTable) (_ []bid, retryAt Instant) {
 	r := newRound(own, func(c placement.Candidate[Instant]) Instant {
 		return c.SharesAt(s.nodesChangedAt, s.flaps.count(ids))
@@ -109,7 +112,7 @@ func (s *spreading) run(own contender, ids idTable) (_ []bid, retryAt Instant) {
 		r.retryBy(own.now.Add(writeTimeout(s.ttl)))
 	}
 
-	// The jitter keeps nodes from acting on the same counts at the same moment.
+	// Add jitter, so that the nodes do not all react to the same imbalance at the same moment.
 	jitter := time.Duration(mix(own.self.hash^uint64(own.now)) % uint64(roundInterval))
 	s.earliestRound = own.now.Add(roundInterval/2 + jitter)
 	s.changed, s.retryAt = false, r.retryAt

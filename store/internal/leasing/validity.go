@@ -15,7 +15,7 @@ type validity struct {
 	renewedAt Instant
 
 	sentAt        map[uint64]Instant // when each unconfirmed renewal was sent, by sessionValue.Beat
-	awaitingSince Instant            // when the current wait for a confirmation began: see awaitsRenewal
+	awaitingSince Instant            // when this node began to wait for the next confirmation
 	extension     extension
 }
 
@@ -50,17 +50,17 @@ func (v *validity) confirm(beat uint64, now Instant) (latency time.Duration, ok 
 	return now.Sub(sentAt), true
 }
 
-// forgetSent stops waiting for the renewals that are still unconfirmed. It is called after another renewal
-// was confirmed. The remaining renewals can then no longer succeed, because their compare-and-swap expects
-// the previous revision.
+// forgetSent stops waiting for all unconfirmed renewals. Call it only after a renewal was confirmed. The
+// unconfirmed renewals are then retries of that renewal. They can no longer succeed, because their
+// compare-and-swap expects the revision that the confirmed renewal has replaced.
 func (v *validity) forgetSent() { clear(v.sentAt) }
 
 // safeEnd returns when the leases end under rule Valid: 2 % before the TTL is over. The margin allows for
 // this node's clock being 1 % slow and another node's clock being 1 % fast.
 func (v *validity) safeEnd() Instant { return v.renewedAt.Add(v.ttl * 98 / 100) }
 
-// end returns when the leases that are renewed with the session end, including any extension under rule Ride
-// out.
+// end returns when this node's leases end, including any extension under rule Ride out. It does not apply to
+// a lease that has its own end time (claim.ownEnd).
 func (v *validity) end() Instant { return max(v.safeEnd(), v.extension.end) }
 
 // mayBegin reports whether a lease may begin for a child that needs stopWithin to stop (rule Begin). A lease
@@ -101,20 +101,21 @@ type extension struct {
 	end    Instant // the extended end of the leases; has no effect once safeEnd is later
 	stopAt Instant // when the first child would have had to stop without the extension
 
-	// releases contains the claims whose child has returned but whose release is not stored yet. The session
-	// is extended for these claims too, because a release can record how the child ended only while the
-	// session that held the lease lasts.
+	// releases contains the claims whose child has returned but whose release is not stored yet. The node
+	// keeps riding out the outage for these claims. If it gave up its session, it could no longer store the
+	// releases, which record how each child ended.
 	releases map[ClaimID]bool
 }
 
-// mayExtend reports whether Config.RideOut is set, and a lease or a pending release depends on the session.
+// mayExtend reports whether this node should ride out an outage. Config.RideOut must be set, and the node
+// must hold a lease or have a release that is not stored yet.
 func (v *validity) mayExtend(isHolding bool) bool {
 	return v.rideOut != 0 && (isHolding || len(v.extension.releases) > 0)
 }
 
 // extend implements rule Ride out: while a renewal is overdue, it extends the leases in steps of rideOutStep.
-// firstStop is when the first child would be told to stop without a further extension. extend returns when to
-// call it again.
+// It returns when to call it again. The argument firstStop is when the first child must be told to stop if
+// the leases are not extended any further.
 func (v *validity) extend(firstStop, now Instant) Instant {
 	stop := min(firstStop, v.end())
 	since, awaits := v.awaitsRenewal()
@@ -140,7 +141,8 @@ func (v *validity) extend(firstStop, now Instant) Instant {
 // isExtended reports whether rule Ride out has extended this node's leases beyond safeEnd.
 func (v *validity) isExtended() bool { return v.extension.end > v.safeEnd() }
 
-// isRidingOut reports whether, without the extension, a child would already have been told to stop.
+// isRidingOut reports whether a child is running only because of the extension. Without the extension, the
+// child would have been told to stop by now.
 func (v *validity) isRidingOut(now Instant) bool { return v.isExtended() && now >= v.extension.stopAt }
 
 func (v *validity) ridesOutUntil() Instant { return v.renewedAt.Add(v.rideOut) }
