@@ -5,9 +5,9 @@ package leasing
 type census struct {
 	ownNode string // Config.Name
 
-	// peers maps the name of each other node to a count of live sessions. A session counts for the node that
-	// owns it. If the session announces a roll call, it also counts for the node whose answer is awaited. A
-	// node with a nonzero count is a peer.
+	// peers contains the other nodes of the cluster, by name. The value is the number of live sessions that
+	// mention the node. A session mentions its owner. If it announces a roll call, it also mentions one node
+	// that has not answered yet. That node therefore remains a peer even if the server has lost its session.
 	peers map[string]int
 
 	// rollCalls is the number of live sessions that announce a roll call.

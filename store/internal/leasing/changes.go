@@ -18,8 +18,8 @@ type Changes struct {
 
 	// The following fields are ignored unless All is true.
 	Delay      time.Duration // the poll interval of the watch; zero if it does not poll
-	Process    string        // the name under which other nodes can prove this process dead: see store.DeathProver
-	TokenFloor uint64        // new tokens must exceed this value, from store.TokenFloor
+	Process    string        // identifies this process to store.DeathProver, so other nodes can prove its death
+	TokenFloor uint64        // new tokens must exceed this value, which comes from store.TokenFloor
 }
 
 // withMissing extends a snapshot with an empty record for each key that this node knows but the snapshot
@@ -48,13 +48,14 @@ func withMissing(records []Record, sessions *sessionTable, ids idTable) []Record
 }
 
 // revealLostWrites reports whether any of the records is older than the version that this node has already
-// seen, which means that the server has lost writes. In a snapshot, it checks both ids and sessions. In a
-// list of changes it checks only sessions, because an id's record may have been reverted by hand, and rule
-// Doubt handles that case.
+// seen, which means that the server has lost writes.
+//
+// In a snapshot, it checks both ids and sessions. In a list of changes, it checks only sessions, because an
+// id's record may have been reverted by hand. Such an edit pauses only that id (rule Doubt).
 func revealLostWrites(records []Record, isSnapshot bool, sessions *sessionTable, ids idTable) bool {
 	return slices.ContainsFunc(records, func(r Record) bool {
-		// A session without a node is a placeholder that rule Missing has stored for a deleted session. Its
-		// Beat restarts at 1, so it looks outdated even if no write was lost.
+		// In a list of changes, skip a session that has no node name. It is a placeholder for a deleted
+		// session (rule Missing). Its Beat restarts at 1, so it looks outdated even if no write was lost.
 		isNodesSession := r.isSession() && r.session.Node != ""
 		return (isSnapshot || isNodesSession) && r.isOutdated(sessions, ids)
 	})

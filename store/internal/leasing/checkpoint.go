@@ -19,19 +19,20 @@ import (
 // leaves the data unchanged. That changes the revision, so any delayed write of an earlier holder fails. A
 // holder that finds a higher token in the record gives up.
 //
-// A holder that finds no saved data starts from nothing, and stores its token in the record's Origin field.
-// Later holders preserve that field. If the data was missing only because the server had lost it, another
-// node may still remember the data, with a lower Origin. That node restores the data, and the holder must
-// load the checkpoint again before it can save.
+// A holder that finds no saved data stores its token in the record's Origin field, and later holders preserve
+// that field. Origin reveals when a holder has found no data only because the server had lost it: another
+// node then remembers data with a lower Origin. That node restores the data, and the holder must load the
+// checkpoint again before it can save.
 
 // errRestored is the error of a Save if another node has restored lost data since the holder's last Load. The
 // Save would overwrite the restored data with state that was not derived from it.
 var errRestored = errors.New("the server had lost the checkpoint, and another node has restored it since it was loaded; load it again")
 
-// jobSuffix ends the key of the checkpoint in [hooks.JobSlot]. The key cannot collide with the key of another
-// id's checkpoint, because in the result of idKey only a hash can follow the id and a slash. Release 0.2 does
-// not know the suffix and reads it as part of the id. That is harmless: such a node preserves and restores
-// the checkpoint, and does not list the supposed id, which has no record.
+// jobSuffix is appended to the key of the checkpoint in [hooks.JobSlot]. The result cannot collide with the
+// key of another id's checkpoint, because idKey puts a slash after an id only in front of a hash.
+//
+// Release 0.2 does not know the suffix, and reads it as part of the id. That is harmless. Such a node still
+// preserves and restores the checkpoint. It does not list the misread id, because that id has no record.
 const jobSuffix = "/job"
 
 // checkpointKey returns the key of a checkpoint, given the key of its id.
@@ -55,17 +56,22 @@ func parseCheckpointKey(key string) (idKey string, slot hooks.Slot) {
 // checkpointValue is the JSON value of a checkpoint's record. Release 0.1 parses every record other than a
 // session as an idValue, so checkpointValue and idValue must not share any JSON name except "format".
 type checkpointValue struct {
-	Writer uint64 `json:"writer"`           // the token of the lease that last wrote the record
-	Number uint64 `json:"number"`           // counts the writer's saves; 0 until its first save
-	Origin uint64 `json:"origin,omitempty"` // the token of the lease that started without data; 0 if written by release 0.2
+	Writer uint64 `json:"writer"` // the token of the lease that last wrote the record
+	Number uint64 `json:"number"` // counts the writer's saves; 0 until its first save
+
+	// Origin is the token of the lease that found no saved data. Later holders preserve it, so it shows which
+	// lease the data descends from. It is 0 if release 0.2 wrote the record.
+	Origin uint64 `json:"origin,omitempty"`
+
 	Data   string `json:"data,omitempty"`   // base64
 	Format int    `json:"format,omitempty"` // the version of the record format (release.Format); 0 means 1
 
 	unknown unknownFields
 }
 
-// isBlank reports whether the value shows that nothing was ever saved: it contains no data, and its last
-// writer is the lease that started without data.
+// isBlank reports whether nothing was ever saved. Empty Data alone does not show that, because a holder can
+// save empty data. The last writer must also have found no saved data (Writer equals Origin), and must not
+// have saved any itself (Number is 0).
 func (v checkpointValue) isBlank() bool { return v.Writer == v.Origin && v.Number == 0 && v.Data == "" }
 
 func (v checkpointValue) isOlderThan(other checkpointValue) bool {
@@ -80,25 +86,31 @@ func (v checkpointValue) isOlderThan(other checkpointValue) bool {
 type checkpoint struct {
 	stored
 	checkpointValue
-	newest     checkpointValue // the newest value seen, which is restored if the server loses it: see observe
-	operations []*operation    // pending, in call order; only the first is in progress
+
+	// newest is the newest value that this node has seen. If the server loses that value, this node writes it
+	// back.
+	newest checkpointValue
+
+	operations []*operation // pending, in call order; only the first is in progress
 
 	loadedBy     *claim // the claim that completed the last Load
 	loadedOrigin uint64 // the Origin of the data that the last Load returned
 }
 
-// observe merges a value that the watch has reported into c.newest. Normally the value with the higher Writer
-// and Number wins. There is one exception, if mayRestore is true: the data of the older value is kept if its
-// Origin is lower. A lower Origin means that the server had lost this data, and that the later writer started
-// from nothing.
+// observe updates c.newest from a value that the watch has reported. Normally it keeps the value with the
+// higher Writer, or with the higher Number if the Writers are equal.
+//
+// The exception is an older value that contains data and has a lower Origin. The server had then lost that
+// data, so a later holder found none. If mayRestore is true, observe keeps the older data, so that this node
+// restores it.
 func (c *checkpoint) observe(v checkpointValue, mayRestore bool) {
 	older, newer := c.newest, v
 	if v.isOlderThan(c.newest) {
 		older, newer = v, c.newest
 	}
 	if mayRestore && older.Data != "" && older.Origin < newer.Origin {
-		// Combine the older data with the newer Writer and Number, so that earlier holders stay fenced out.
-		// Release 0.2 compares only those two fields, so it also accepts the restored record.
+		// Keep the newer Writer and Number, so that earlier holders stay fenced out. This also makes release
+		// 0.2 accept the restored record, because that release orders values by these two fields alone.
 		older.Writer, older.Number = newer.Writer, newer.Number
 		newer = older
 	}
@@ -122,16 +134,16 @@ type operation struct {
 	claim  *claim
 	isSave bool
 	data   string // base64
-	save   uint64 // the checkpointValue.Number assigned to this save; 0 until its first write
+	save   uint64 // the checkpointValue.Number under which the data is written; 0 until assigned
 
-	// mayBeStale is true if rule Ride out had extended the lease when the operation started. Another holder
-	// may then have saved data that this node has not seen. To detect that, a Load writes the data back
-	// unchanged, which succeeds only if this node's copy is current.
+	// mayBeStale is true if the operation started while the lease was riding out an outage. Another node may
+	// then have taken the id, and saved data that this node has not seen. To detect that, a Load writes this
+	// node's copy of the data back unchanged. The write succeeds only if the copy is current.
 	mayBeStale bool
 }
 
-// apply updates a checkpoint from its reported record. mayRestore is false on a node without a session,
-// because such a node never writes.
+// apply updates a checkpoint from its reported record. mayRestore says whether this node can write lost data
+// back. It is false on a node without a session, because such a node never writes.
 func (c *checkpoint) apply(r Record, mayRestore bool, now Instant) {
 	c.update(r, now)
 	c.checkpointValue = r.checkpoint
@@ -146,9 +158,11 @@ func (c *checkpoint) abandon(number OperationID) {
 	c.operations = slices.DeleteFunc(c.operations, func(op *operation) bool { return op.number == number })
 }
 
-// complete removes operations from the front of the queue as long as they have failed or are confirmed, and
-// appends their results to the given slice. If operations remain, the first of them belongs to the id's
-// current lease and needs a write.
+// complete removes the finished operations from the front of the queue, and appends their results to done. An
+// operation is finished when it has failed or the watch has confirmed its writes.
+//
+// An operation fails if its lease has ended. So if the queue is not empty afterwards, its first operation
+// belongs to this node's current lease of the id, and still needs a write.
 func (c *checkpoint) complete(done []Completion, now Instant) []Completion {
 	for len(c.operations) > 0 {
 		op := c.operations[0]
@@ -188,19 +202,21 @@ func (c *checkpoint) confirms(op *operation) bool {
 	return c.newest.Writer == op.claim.token && !c.lacksSave(op) && c.checkpointValue == c.newest
 }
 
-// lacksSave reports whether op has to write data, and the watch has not yet reported that write.
+// lacksSave reports whether op is still waiting for the watch to report the write of its data. A Save always
+// writes data. A Load does so only if op.mayBeStale is true.
 func (c *checkpoint) lacksSave(op *operation) bool {
 	return (op.isSave || op.mayBeStale) && (op.save == 0 || c.newest.Number < op.save)
 }
 
-// nextValue returns the value that the first pending operation writes next. An operation takes up to two
-// writes: the first stores the holder's token, and the second stores the data of a Save. If the server has
-// lost these writes after they were confirmed, nextValue returns c.newest in order to restore them.
+// nextValue returns the next value to write for the first pending operation. An operation takes up to two
+// writes: the first stores the holder's token, and the second stores the data. If neither case below applies,
+// the server has lost a write that the watch had already confirmed. The result is then c.newest, which
+// restores that write.
 func (c *checkpoint) nextValue() checkpointValue {
 	op, value := c.operations[0], c.newest
 	switch holder := op.claim; {
 	case value.Writer != holder.token: // fence out earlier holders first
-		if value.isBlank() { // no saved data exists, so this lease is the origin
+		if value.isBlank() {
 			value.Origin = holder.token
 		}
 		value.Writer = holder.token
@@ -226,9 +242,11 @@ func (c *checkpoint) isLost() bool {
 	return c.isOlderThan(c.newest) || c.Origin > c.newest.Origin
 }
 
-// restoreAt returns when this node should write a lost checkpoint back. Normally the node waits for its turn,
-// counted from the last change of the record. It writes at once if a new holder has started from nothing and
-// is overwriting the record, because each save of that holder would restart the wait.
+// restoreAt returns when this node should write a lost checkpoint back. If the stored record is older than
+// c.newest, the node waits for its turn, counted from the record's last change.
+//
+// Otherwise a new holder has found no data and is saving its own. The node then writes at once, because each
+// save of that holder would restart the wait.
 func (c *checkpoint) restoreAt(turn time.Duration, now Instant) Instant {
 	if c.isOlderThan(c.newest) {
 		return c.changedAt.Add(turn)

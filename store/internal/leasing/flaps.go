@@ -41,7 +41,7 @@ func (f *flaps) count(ids idTable) int {
 		}
 		for _, end := range id.History.ends() {
 			isDeathHere := end.Reason == highlander.ReasonDied && nodename.Host(end.Node) == f.host
-			causedMove := end.Node != successor // ignore a lease that the same node got back
+			causedMove := end.Node != successor // false if the same node also got the next lease
 			isRecent := f.since.Sub(end.Time) < placement.FlapMemory
 			if isDeathHere && causedMove && isRecent {
 				times = append(times, end.Time.UnixNano())

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// "highlander status" reports a node as silent once it has missed missedRenewals renewals, but normally
-	// not before minSilence has passed: see silenceLimit.
+	// "highlander status" reports a node as silent once it has missed missedRenewals renewals and at least
+	// minSilence has passed. silenceLimit shortens that time if the TTL is too short for it.
 	missedRenewals = 3
 	minSilence     = 3 * time.Second
 
@@ -34,9 +34,9 @@ type liveness struct {
 	watchDelay time.Duration
 }
 
-// intervalOf returns the longest expected time between two renewals of s. A session announces the shorter
-// interval at which it renews while it holds an id. intervalOf uses that interval only once s has been a
-// holder for minSilence, because a new holder may not have switched to it yet.
+// intervalOf returns the longest expected time between two renewals of s. A holder renews more often than
+// other nodes, and announces its interval in its session. intervalOf ignores the announced interval until s
+// has been a holder for minSilence, because a new holder may still be renewing at the slower rate.
 func (l liveness) intervalOf(s *session) time.Duration {
 	longest := slowestRenewInterval(l.sessions.timeout(s))
 	isAnnounced := s.Interval > 0 && s.Interval <= longest.Milliseconds() // releases up to 0.3 do not announce an interval
@@ -58,7 +58,8 @@ func (l liveness) sinceRenewal(s *session) time.Duration {
 	return max(watched, l.timeOfDay().Sub(s.lastRenewal()))
 }
 
-// silence is like sinceRenewal, but does not count the time during which the session was allowed to rest.
+// silence returns the time since the last renewal of s. If the session was resting, the time is counted from
+// the end of the rest instead.
 func (l liveness) silence(s *session) time.Duration {
 	return l.now.Sub(s.silentFrom(l.now.Add(-l.sinceRenewal(s))))
 }
@@ -72,8 +73,9 @@ func (l liveness) silenceLimit(s *session) time.Duration {
 	return min(limit, ttl)
 }
 
-// looksDead reports whether a session that is not marked as ended appears to be dead: its record is missing,
-// or it has been silent for longer than both its TTL and its ride-out time.
+// looksDead reports whether a session appears to be dead although it is not marked as ended. That is the case
+// if its record is missing. Another node's session also looks dead once its silence exceeds both its TTL and
+// the time for which it can ride out an outage.
 func (l liveness) looksDead(s *session) bool {
 	if s.revision == "" || s == l.self {
 		return s.revision == ""
@@ -113,9 +115,9 @@ func (l liveness) areAllSilent() bool {
 	return found
 }
 
-// reportedMembers returns the nodes that may be running a child, judging each node by its latest session. The
-// second result lists the nodes whose session was expired but which may still be riding out an outage. The
-// first result lists all the others.
+// reportedMembers returns the nodes that "highlander status" lists: those that appear to be alive, and those
+// that may be riding out an outage. It judges each node by its latest session. A node is in missing if that
+// session has been expired, and otherwise in members.
 func (l liveness) reportedMembers() (members, missing []highlander.Member) {
 	latest := map[string]*session{}
 	for _, s := range l.sessions.byKey {
@@ -125,7 +127,8 @@ func (l liveness) reportedMembers() (members, missing []highlander.Member) {
 	}
 
 	for node, s := range latest {
-		// If the session has ended, its node may still run a child whose id another node has taken.
+		// An ended session may hold no id because other nodes have taken its ids. Its node may not know that
+		// yet, and may still be running the children.
 		mayHaveChild := s.Ended || s.holdsAny()
 		ridesOut := mayHaveChild && !l.isRenewing(s) && s.rideOutLeft(l.clock) > 0
 		if node == "" || (!l.isAlive(s) && !ridesOut) {

@@ -6,14 +6,15 @@ import (
 	"highlander"
 )
 
-// HasSession reports whether Join, Acquire or SetHint was ever called. Until then, the node only observes and
-// Ready returns no writes.
+// HasSession reports whether this node has begun a session, which it does in the first call of Join, Acquire
+// or SetHint. A node without a session only observes, and Ready returns no writes.
 func (n *Node) HasSession() bool { return n.own.current != nil }
 
 // IsStored reports whether the server stores this node's current session, according to the watch.
 func (n *Node) IsStored() bool { return n.HasSession() && n.own.current.revision != "" }
 
-// IsHolding reports whether this node holds a lease that depends on the renewal of its session.
+// IsHolding reports whether this node holds any lease that the next renewal would extend. That excludes a
+// lease that is already lost, and a lease whose record is waiting to be restored.
 func (n *Node) IsHolding() bool { return n.claims.isHolding() }
 
 // IsRidingOut reports whether a child on this node is still running only because Config.RideOut has extended
@@ -25,7 +26,7 @@ func (n *Node) IsRidingOut() bool { return n.IsHolding() && n.validity.isRidingO
 func (n *Node) RidesOutUntil() Instant { return n.validity.ridesOutUntil() }
 
 // SwapTimeout returns how long the driver should wait for the result of a write. A resting node waits a whole
-// TTL (rule Patience).
+// TTL, because a crowd that timed out and reconnected would keep a slow server overloaded (rule Patience).
 func (n *Node) SwapTimeout() time.Duration {
 	if n.IsResting() {
 		return n.config.TTL
@@ -55,14 +56,15 @@ func (n *Node) IsForgotten(name string) bool {
 func (n *Node) Members() []highlander.Member { return n.sessions.members() }
 
 // TakePeerChanges returns the nodes that have become peers (true) or stopped being peers (false) since the
-// last call. A peer is another node that has a live session, or that still has to answer a roll call.
+// last call. Another node is a peer while it has a live session, or while a live session announces that its
+// roll call is waiting for that node.
 func (n *Node) TakePeerChanges() map[string]bool { return n.sessions.census.takePeerChanges() }
 
 // HasEnded reports whether the server stores a session of the named node that is marked as ended.
 func (n *Node) HasEnded(node string) bool { return n.sessions.hasEnded(node) }
 
 // Neighbour returns the process that the driver should monitor with store.DeathProver.AwaitDeath, or "" if
-// there is none. That process is the next one after this node in the [ring].
+// there is none. Nodes form a [ring] for this purpose, in which each node monitors the next.
 func (n *Node) Neighbour() string {
 	if !n.HasSession() || n.watch.process == "" {
 		return ""
@@ -73,9 +75,9 @@ func (n *Node) Neighbour() string {
 // Inspect returns a copy of this node's view of the members and ids, for [highlander.Inspector].
 func (n *Node) Inspect(last LastWrite) Inspection { return inspect(n.ids, n.liveness(), last) }
 
-// CanInspectIn returns how much longer the caller should wait before Inspect. A session with an old timestamp
-// may belong to a dead node or to a node whose clock is behind, and only waiting for its next renewal
-// distinguishes the two.
+// CanInspectIn returns how much longer the caller should wait before it calls Inspect. If a session's last
+// renewal has an old timestamp, either its node is dead or that node's clock is behind. Waiting for the next
+// renewal is the only way to tell.
 func (n *Node) CanInspectIn() time.Duration { return n.liveness().probeTimeLeft() }
 
 // AreAllSilent reports whether live sessions exist but none of them is being renewed. In that case either all

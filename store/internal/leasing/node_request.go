@@ -90,10 +90,10 @@ func (n *Node) RequestMessage(name, text string, nonce uint32, previous Request)
 		return Request{}, fmt.Errorf("send to %q: %w", name, highlander.ErrNotHeld)
 	}
 
-	// The record's message has changed since the previous attempt. Either this sender's message was stored,
-	// or another sender's message was, possibly replacing this sender's. Count both cases as success. If
-	// senders retried instead, two of them could keep overwriting each other, and the holder would receive
-	// both messages many times.
+	// If the record's message has changed since the previous attempt, report success. The new message may
+	// come from another sender, but it may have replaced this sender's message after that was stored. If
+	// senders retried in this case, two of them could keep overwriting each other, and the holder would
+	// receive both messages many times.
 	if previous.isAttempt() && id.Message != previous.replaces && id.Message.Text != "" {
 		return Request{Token: id.Token, Stored: true}, nil
 	}

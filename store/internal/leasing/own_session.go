@@ -12,11 +12,15 @@ import (
 type ownSession struct {
 	config Config
 
-	current   *session  // nil until Node.Join, and never nil afterwards
-	lastNamed *session  // the last replaced session that was still a holder or heir; may be nil
-	count     int       // the number of sessions begun; used as a key suffix, so that keys are never reused
-	since     time.Time // when the current session began, on the wall clock
-	beganAt   Instant   // when the current session began, on the monotonic clock
+	current *session // nil until Node.Join, and never nil afterwards
+
+	// lastNamed is the most recent earlier session that was a holder or heir when this node replaced it. It
+	// is nil if there was no such session.
+	lastNamed *session
+
+	count   int       // the number of sessions begun; used as a key suffix, so that keys are never reused
+	since   time.Time // when the current session began, on the wall clock
+	beganAt Instant   // when the current session began, on the monotonic clock
 
 	beat     uint64 // sessionValue.Beat of the last renewal sent; grows within a session
 	hint     string // the text to publish as highlander.Member.Hint

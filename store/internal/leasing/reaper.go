@@ -2,17 +2,23 @@ package leasing
 
 import "time"
 
-// reaper decides when to expire and delete sessions: those of other nodes, and this node's earlier sessions.
+// reaper decides when to expire and delete the sessions of other nodes, and this node's own earlier sessions.
 // It is built for a single pass over the sessions and does not change any state.
 type reaper struct {
 	clock
-	sessions     *sessionTable
-	self         *session
-	restingCrowd crowd   // the zero value unless this node rests
-	pausedUntil  Instant // no session expires for silence before then: the server may have lost its renewals
+	sessions *sessionTable
+	self     *session
 
-	isSteady    bool // this node's renewals are being confirmed: see recovery.steadySince
-	steadySince Instant
+	// restingCrowd computes the extra delay before a resting node writes. If this node is not resting, it is
+	// the zero value, which adds no delay.
+	restingCrowd crowd
+
+	// pausedUntil is the end of the current pause. A silent session is not expired before then, because the
+	// server may have lost that session's renewals.
+	pausedUntil Instant
+
+	isSteady    bool    // a renewal was confirmed within the last half TTL
+	steadySince Instant // when isSteady last became true
 }
 
 // dueAt returns when a session next needs attention. If that time has come, the caller writes nextValue. The
@@ -39,8 +45,8 @@ func (r *reaper) dueAt(s *session) Instant {
 func (r *reaper) nextValue(s *session) sessionValue {
 	switch {
 	case s.revision == "":
-		// The record is missing, but the session's node may be alive. Store a placeholder, which has to
-		// expire before the session's ids become free (rule Missing).
+		// The record is missing, but the session's node may be alive. Store a live placeholder, so that the
+		// session's ids stay held until the placeholder expires (rule Missing).
 		return sessionValue{Beat: 1, TTL: r.sessions.longestTTL().Milliseconds()}
 	case s.Ended:
 		return sessionValue{}
@@ -49,8 +55,8 @@ func (r *reaper) nextValue(s *session) sessionValue {
 	ended := s.sessionValue
 	ended.Ended, ended.Closed = true, s.death.Closed
 
-	// A session that is defunct (see session.defunct) or holds no id cannot have a running child. Clear
-	// RideOut, so that status does not show the node as riding out an outage.
+	// No child can be running if the session is defunct (proved dead or replaced) or holds no id. Clear
+	// RideOut in that case, so that "highlander status" does not show the node as riding out an outage.
 	if s.defunct || !s.holdsAny() {
 		ended.RideOut = 0
 	}
@@ -62,12 +68,13 @@ func (r *reaper) nextValue(s *session) sessionValue {
 func (r *reaper) endsAt(s *session) Instant {
 	switch {
 	case s.expireAt != 0:
-		// The node was proved dead on this host, and HandleNodeDeath has already computed this node's turn.
+		// The session's node ran on this host and was proved dead. expireAt already includes the wait for
+		// this node's turn.
 		return s.expireAt
 	case s.defunct:
-		// The node was proved dead, or this node has replaced the session, so there is no need to wait for
-		// the TTL. Few nodes know this, so a resting node does not need its longer wait (see crowdTurnAfter)
-		// either.
+		// The session's node was proved dead, or this node has replaced the session, so do not wait for the
+		// TTL. Only a few nodes know that the session is defunct, so only a few compete for this write. The
+		// ordinary turn is therefore enough, even in a crowd.
 		return r.turnAfter(s, s.changedAt)
 	default:
 		return r.crowdTurnAfter(s, max(r.pausedUntil, r.expiry(s)))
@@ -79,9 +86,10 @@ func (r *reaper) expiry(s *session) Instant {
 	timeout, silentFrom := r.sessions.timeout(s), s.silentFrom(s.changedAt)
 	expiry := silentFrom.Add(timeout + rideOutOf(s))
 
-	// Rule Ride out. The session gets its whole ride-out time only while this node is itself cut off from the
-	// server. Once this node's renewals are confirmed again, the session has at most one TTL to renew. That
-	// TTL does not include the outage, or the first node to reconnect would expire all the others.
+	// The session gets its whole ride-out time only while this node is itself cut off from the server (rule
+	// Ride out). After this node has reconnected, the session gets at most one more TTL to renew. That TTL
+	// starts at the reconnection, or when the session fell silent if that is later. If the outage counted as
+	// silence, the first node to reconnect would expire all the others.
 	if r.isSteady {
 		return min(expiry, max(silentFrom, r.steadySince).Add(timeout))
 	}
@@ -109,11 +117,13 @@ func (r *reaper) deletesAt(s *session) Instant {
 	return r.turnAfter(s, max(r.pausedUntil, s.changedAt.Add(r.sessions.timeout(s))))
 }
 
-// mayBeAwaited reports whether another node's roll call may still be waiting for the ended session s. That
-// node may not have reconnected yet, and needs to see the record of s to finish its roll call.
+// mayBeAwaited reports whether another node's roll call may still be waiting for the ended session s. The
+// record of s must then be kept, because that node may not have reconnected yet. It needs to see that s has
+// ended in order to finish its roll call.
 //
-// This is possible if s ended recently and other nodes exist. If the server has lost their sessions, the only
-// sign that they exist is that s contains an answer to a roll call.
+// A roll call may be waiting if s ended recently and this node has peers. The server may have lost the
+// sessions of all peers, though. So it is also enough that s was answering a roll call when it ended, less
+// than a TTL ago.
 func (r *reaper) mayBeAwaited(s *session) bool {
 	age := r.timeOfDay().Sub(s.lastRenewal())
 	if s.Answer != 0 && age < r.sessions.timeout(s) {
@@ -132,8 +142,9 @@ func (r *reaper) turnAfter(s *session, from Instant) Instant {
 	return from.Add(r.sessions.turn(&s.stored, r.self, nil, 0))
 }
 
-// crowdTurnAfter is like turnAfter, for a write that becomes due on all nodes at the same time. It adds the
-// longer wait of a resting node (rule Take turns).
+// crowdTurnAfter is like turnAfter, but a resting node first waits for an extra pseudo-random time (rule Take
+// turns). It is for writes that become due on all nodes at once, which most of a crowd would otherwise send
+// at the same moment.
 func (r *reaper) crowdTurnAfter(s *session, from Instant) Instant {
 	return r.turnAfter(s, from.Add(r.restingCrowd.turn(s.hash^r.self.hash)))
 }
@@ -152,10 +163,10 @@ func (r Record) Ended(node string, now time.Time) (Record, bool) {
 	return r, true
 }
 
-// noteDeathAt advances Beat to t, the time of the node's death. The history of an id uses Beat as the time at
-// which a dead holder's lease ended. The time of the last renewal would be too early, because the child may
-// have done work after it. Sessions of release 0.1 (Format 0) are left alone, because their Beat is not a
-// time.
+// noteDeathAt advances Beat to t, the time of the node's death. When a holder dies, the id's history records
+// Beat as the end of the lease. Beat would otherwise be the time of the last renewal, and the child may have
+// kept working after that. A session of release 0.1 (Format 0) is not changed, because its Beat is a counter
+// and not a time.
 func (v *sessionValue) noteDeathAt(t time.Time) {
 	if v.Format != 0 {
 		v.Beat = max(v.Beat, uint64(max(0, t.UnixMilli())))

@@ -14,21 +14,35 @@ type session struct {
 	seenRenewed     bool // the record has changed since this node's first snapshot
 	endedBeforeSync bool // the session had already ended in this node's first snapshot
 
-	// These fields are derived from the records of the ids: see idState.link.
-	namedBy      map[*idState]struct{} // the ids whose record names this session as holder or heir
-	held         int                   // the number of ids that this session holds
-	spreadHeld   int                   // the number of held ids that take part in spreading
-	holdingSince Instant               // when the session last became a holder; zero if it was one in the first snapshot
-	namedAt      Instant               // when namedBy last became non-empty
+	// The next five fields are derived from the records of the ids: see idState.link.
+	namedBy    map[*idState]struct{} // the ids whose record names this session as holder or heir
+	held       int                   // the number of ids that this session holds
+	spreadHeld int                   // how many of those ids have spreading enabled
 
-	// This node's local knowledge of the session's process, which is not part of the record.
-	defunct     bool    // the process is proved dead, or this node has replaced the session; never reset
-	death       Death   // zero unless the death was proved
-	expireAt    Instant // when to end the session after a proof of death on this host; otherwise zero
-	proofFailed bool    // DeathProver.AwaitDeath has returned an error since the record last changed
+	// holdingSince is when the session last went from holding no id to holding one. It is zero if the session
+	// has been a holder ever since this node's first snapshot.
+	holdingSince Instant
+
+	// namedAt is when the session last became a holder or heir after being neither.
+	namedAt Instant
+
+	// The remaining fields are this node's own knowledge of the session's process. They are not stored.
+
+	// defunct is true if the session can no longer hold a lease: its process was proved dead, or it is an
+	// earlier session of this node. It is never reset.
+	defunct bool
+
+	// death says when and how the process ended. It is zero without a proof of death.
+	death Death
+
+	// expireAt is when this node should mark the session as ended. It is set only if the process ran on this
+	// host and was proved dead.
+	expireAt Instant
+
+	proofFailed bool // DeathProver.AwaitDeath has returned an error since the record last changed
 }
 
-// isGone reports whether s is nil (the id has no such holder or heir) or is marked as ended.
+// isGone reports whether s is nil or is marked as ended. An id's holder or heir is nil if the id has none.
 func isGone(s *session) bool { return s == nil || s.Ended }
 
 // isLive reports whether a session is stored and has not ended.
@@ -37,9 +51,9 @@ func (s *session) isLive() bool { return s.revision != "" && !s.Ended }
 // isNamed reports whether any id's record names the session as holder or heir.
 func (s *session) isNamed() bool { return len(s.namedBy) > 0 }
 
-// isUrgent reports whether every call of Ready must check the session, even in a crowd. That is the case if
-// the session is a holder or heir, or if its record is missing. It is also the case if the session is defunct
-// (see session.defunct) but not yet marked as ended.
+// isUrgent reports whether every call of Ready must check the session. In a crowd, the other sessions are
+// checked only occasionally. A session is urgent if it is a holder or heir, if its record is missing, or if
+// it is defunct (proved dead or replaced) but not yet marked as ended.
 func (s *session) isUrgent() bool { return s.isNamed() || s.revision == "" || (s.defunct && !s.Ended) }
 
 // endedAt returns when the watch reported the last change of an ended session. It returns zero if s is nil or
@@ -79,8 +93,8 @@ func (s *session) lastRenewal() time.Time {
 	return time.UnixMilli(int64(s.Beat)).UTC()
 }
 
-// delayOf returns how long the session's node may take to notice a change. That is its poll interval, capped
-// at its TTL, or zero if it does not poll.
+// delayOf returns the longest time that the session's node needs to notice a change. This is the poll
+// interval of its watch, capped at its TTL. It is zero if the watch does not poll.
 func delayOf(s *session) time.Duration {
 	return time.Duration(min(max(s.Delay, 0), ttlOf(s.sessionValue).Milliseconds())) * time.Millisecond
 }
@@ -102,8 +116,8 @@ func (s *session) addID(id *idState) { s.namedBy[id] = struct{}{} }
 
 func (s *session) removeID(id *idState) { delete(s.namedBy, id) }
 
-// countHeld adds delta to s.held. It also adds delta to s.spreadHeld if the rank shows that the id takes part
-// in spreading.
+// countHeld updates the counts of held ids when the session gains an id (delta is +1) or loses one (-1). rank
+// is the idValue.HolderRank of that id, which shows whether spreading is enabled for the id.
 func (s *session) countHeld(rank placement.Rank, delta int) {
 	s.held += delta
 	if rank.IsSpread() {
@@ -111,8 +125,8 @@ func (s *session) countHeld(rank placement.Rank, delta int) {
 	}
 }
 
-// noteHolding records the time at which the session becomes a holder. Call it before idState.link, which
-// makes a new holder indistinguishable from an existing holder.
+// noteHolding sets holdingSince if the session is about to hold its first id. Call it before idState.link
+// adds that id to s.held, because afterwards the session no longer looks like a new holder.
 func (s *session) noteHolding(now Instant) {
 	if !s.holdsAny() {
 		s.holdingSince = now

@@ -26,8 +26,8 @@ const (
 	// MaxRideOut limits Config.RideOut.
 	MaxRideOut = 24 * time.Hour
 
-	// maxFirstWatchTimeout is the longest that a node waits for a fast server to confirm a renewal before it
-	// restarts its watch: see pace.firstWatchTimeout.
+	// maxFirstWatchTimeout limits how long a node waits for its watch to confirm a renewal before it restarts
+	// the watch. The limit is raised if the server is slow, and after each restart.
 	maxFirstWatchTimeout = 4 * time.Second
 
 	// StopMargin is how much earlier than strictly necessary a child is told to stop. It allows for
@@ -38,16 +38,16 @@ const (
 	// that time, a holder can restore a record that was deleted.
 	watchPause = 300 * time.Millisecond
 
-	// idleDelay is how long a pause must last before this node updates the records of the paused ids to keep
-	// status accurate: see Node.recordPause.
+	// idleDelay is how long a pause must last before this node writes to an id's record that it is the heir,
+	// or a holder without a running child. These writes only keep "highlander status" accurate, so a short
+	// pause is not worth them.
 	idleDelay = 1500 * time.Millisecond
 
-	// turnTime is how long a node delays a write for each other node whose turn comes first: see
-	// sessionTable.turn.
+	// turnTime is the time between two turns. A node that is third in line for a write waits 2*turnTime.
 	turnTime = 5 * time.Millisecond
 
-	// maxTurnWait caps the total time that a node waits for its turn. Without a cap it would often wait for
-	// nothing, because most of the nodes ahead of it may not want to write the record at all.
+	// maxTurnWait caps the time that a node waits for its turn. A longer wait would often be wasted, because
+	// the nodes ahead in line do not necessarily want to write the record.
 	maxTurnWait = 50 * time.Millisecond
 )
 
@@ -56,8 +56,8 @@ func DefaultRenewInterval(ttl time.Duration) time.Duration {
 	return min(MaxRenewInterval(ttl), max(time.Second, ttl/16))
 }
 
-// MaxRenewInterval returns the longest time between two renewals on a fast server, unless the node rests.
-// Standbys renew at this interval. See slowestRenewInterval for slow servers.
+// MaxRenewInterval returns the normal time between two renewals of a node that holds no lease. A node renews
+// less often than this only if it rests or the server is slow.
 func MaxRenewInterval(ttl time.Duration) time.Duration { return ttl / 4 }
 
 // MaxStopWithin returns the longest time that a child may be given to stop (Want.StopWithin), which is just
@@ -71,14 +71,14 @@ func MaxStopWithin(ttl time.Duration) time.Duration { return ttl/2 - StopMargin 
 // this rate, because the leases are running out.
 func QuickRetry(ttl time.Duration) time.Duration { return min(ttl/48, 250*time.Millisecond) }
 
-// MaxWatchRetry returns the longest back-off before the driver restarts a failed watch, unless RefusalPause
-// is longer.
+// MaxWatchRetry returns the longest back-off before the driver restarts a failed watch. If the server has
+// been returning errors for minutes, the longer RefusalPause applies instead.
 func MaxWatchRetry(ttl time.Duration) time.Duration { return min(ttl/8, 750*time.Millisecond) }
 
-// RefusalPause returns the minimum delay between requests to a server that has been answering with errors for
-// the given time. It is zero at first, because a server also returns errors while it starts or fails over.
-// After some minutes the cause is probably permanent, such as a changed password, and quick retries only add
-// load.
+// RefusalPause returns the minimum delay between retries when the server is reachable but keeps returning
+// errors. lasted is how long it has been doing so. The delay is zero at first, because a server also returns
+// errors while it starts or fails over. After some minutes the cause is probably permanent, such as a changed
+// password, and quick retries only add load.
 func RefusalPause(lasted time.Duration) time.Duration {
 	if lasted < 3*time.Minute {
 		return 0
@@ -86,12 +86,12 @@ func RefusalPause(lasted time.Duration) time.Duration {
 	return 10 * time.Second
 }
 
-// writeTimeout returns how long a node waits for a fast server to confirm a write before it retries the
-// write.
+// writeTimeout returns how long a node waits for the watch to confirm a write before it retries the write.
+// pace.repeatInterval lengthens this time if the server is slow.
 func writeTimeout(ttl time.Duration) time.Duration { return min(ttl/16, time.Second) }
 
-// idleWatchTimeout returns how long a watch may report nothing before it is restarted. An unconfirmed renewal
-// can cause an earlier restart: see watch.check.
+// idleWatchTimeout returns how long a watch may stay silent before it is restarted. The watch can be
+// restarted sooner if it fails to confirm a renewal in time.
 func idleWatchTimeout(ttl time.Duration) time.Duration { return ttl / 3 }
 
 // clock is a node's current time, both as an Instant and as wall-clock time. Leases are timed only with
