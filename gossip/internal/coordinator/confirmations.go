@@ -12,8 +12,8 @@ import (
 const confirmRetry = 500 * time.Millisecond
 
 // confirmations tracks the saves that the coordinator has applied to its table but not yet confirmed to the
-// holder, because too few nodes have stored them (rule Enough copies). A node with a state folder first writes
-// the save to disk. It reports the save as stored when that write has finished or timed out.
+// holder, because too few nodes have stored them (rule Enough copies). For a node with a state folder, a save
+// counts as stored when the node's write to disk has finished or timed out.
 type confirmations struct {
 	saves map[uint64]*unconfirmedSave // by number
 	last  uint64                      // the number of the newest save
@@ -72,9 +72,9 @@ func (c *confirmations) removeAll(from *peer) {
 	maps.DeleteFunc(c.saves, func(_ uint64, save *unconfirmedSave) bool { return save.from == from })
 }
 
-// ask selects, from the given nodes, those that the coordinator must now ask to store the save. It skips a node
-// that cannot accept records, has already stored the save, or has already been asked on its current stream. It
-// adds the streams of the selected nodes to askedOn.
+// ask returns the candidates that the coordinator must now ask to store the save, and adds their streams to
+// askedOn. It skips a candidate that cannot accept records, has already stored the save, or has already been
+// asked on its current stream.
 func (s *unconfirmedSave) ask(candidates []*peer, now time.Duration) (asked []*peer) {
 	s.askedAt = now
 	for _, p := range candidates {

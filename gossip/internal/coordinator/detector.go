@@ -20,9 +20,9 @@ type detector struct {
 
 // contact is the detector's state for one peer: its timers, and its last signs of life.
 type contact struct {
-	// answerDueSince is when this node began to wait for the peer to answer a check, and claimsDueSince is when
-	// it began to wait for the peer's claims. The time-outs count from these times. While this node is not
-	// waiting, each call of Node.Ready resets the field to the current time.
+	// answerDueSince is when this node began to wait for the peer to answer a check. claimsDueSince is when it
+	// began to wait for the peer's claims. Each wait has a time-out that counts from its field. Until a wait
+	// begins, Node.Ready keeps setting its field to the current time.
 	answerDueSince time.Duration
 	claimsDueSince time.Duration
 
@@ -64,8 +64,8 @@ func (c *contact) noteAnswer(askedAt, now time.Duration) {
 	c.contactAt, c.reachedAt = now, max(c.reachedAt, askedAt)
 }
 
-// inheritAnswer copies reachedAt from a sibling that is gone, if the sibling's time is later. Their host thus
-// still counts as reached for this node's quorum, even if only the sibling had answered.
+// inheritAnswer credits the peer with the last answer of a sibling that is gone, unless the peer itself has
+// answered more recently.
 func (c *contact) inheritAnswer(sibling *contact) {
 	c.reachedAt = max(c.reachedAt, sibling.reachedAt)
 }
@@ -124,8 +124,8 @@ func (d *detector) mustCheck(p *peer, m *members, coordinatorAnswered bool, now 
 		return isUnlisted || !coordinatorAnswered
 	}
 	// Both this node and p are followers. Give memberlist one time-out to report p alive, and then check p
-	// directly. The report may never come: memberlist considers a slow node dead, and does not tell new nodes
-	// about it.
+	// directly. The report may never come: if p is slow, memberlist mistakes it for dead, and memberlist does not
+	// tell new nodes about dead nodes.
 	return isUnlisted && now-p.since > d.timeout
 }
 
@@ -156,9 +156,10 @@ func (d *detector) probe(host siblings, rank int, now time.Duration) (ping, chec
 // as reached for the quorum. Normally that is askedAt, when the ping or check was sent, because the answer may
 // have been delayed in the network.
 //
-// A starved node may read an answer seconds after sending the ping. With askedAt, it would lose its quorum
-// although its peers are healthy. So on a starved node the result is now, unless the answer took a whole
-// time-out or longer. The price is that the node's leases may lapse late, by as long as the answer took.
+// A starved node may read an answer seconds after sending the ping. If it counted from askedAt, the answer would
+// be nearly too old already, and the node could lose its quorum although its peers are healthy. So on a starved
+// node the result is now, unless the answer took a whole time-out or longer. The price is that the node's leases
+// may lapse late, by as long as the answer took.
 func (d *detector) answerTime(askedAt, now time.Duration) time.Duration {
 	if d.isStarved(now) && now-askedAt < d.timeout {
 		return now
@@ -210,8 +211,8 @@ func (d *detector) hasTimedOut(p *peer, m *members, now time.Duration) bool {
 
 	isStarved := d.isStarved(now)
 	if isStarved {
-		// This node is starved. If it has no followers and memberlist reports p alive, this node is probably
-		// the cause of the silence, so do not time p out.
+		// If memberlist reports p alive and no node has a stream to this starved node, the fault probably lies
+		// with this node rather than with p. So do not time p out.
 		if p.presence == listed && !m.hasFollowers() {
 			return false
 		}
@@ -226,9 +227,9 @@ func (d *detector) hasTimedOut(p *peer, m *members, now time.Duration) bool {
 	return now-p.contact.answerDueSince > answerTimeout || now-p.contact.claimsDueSince > claimsTimeout
 }
 
-// earlierSilence estimates how long p had already been silent when this node began to wait for its answer. If
-// the wait began because memberlist reported p dead, the result is the time that memberlist takes to declare
-// a silent node dead. Otherwise it is zero.
+// earlierSilence estimates how long p had already been silent when this node began to wait for its answer.
+// memberlist takes a while to declare a silent node dead. If that declaration began the wait, the result is
+// memberlist's delay. In all other cases it is zero.
 func (d *detector) earlierSilence(p *peer) time.Duration {
 	if p.presence == failed && p.contact.answerDueSince == p.since {
 		return 3 * d.timeout / 10
@@ -236,7 +237,8 @@ func (d *detector) earlierSilence(p *peer) time.Duration {
 	return 0
 }
 
-// streamGrace implements Node.StreamGrace. p is the other end of the stream, or nil if it is unknown.
+// streamGrace returns how much longer than usual a stream may stay silent (see Node.StreamGrace). p is the other
+// end of the stream, or nil if that peer is unknown.
 func (d *detector) streamGrace(p *peer, now time.Duration) (grace time.Duration) {
 	if d.isStarved(now) {
 		grace = d.patience
@@ -251,8 +253,8 @@ func (d *detector) noteStarved(now time.Duration) { d.starvedAt = now }
 
 func (d *detector) isStarved(now time.Duration) bool { return now-d.starvedAt <= d.timeout }
 
-// stall classifies a pause during which this node's driver did not run, for example because the process was
-// frozen.
+// stall classifies a pause during which this node's driver did not run, for example because its machine was
+// suspended.
 type stall int
 
 const (
@@ -286,8 +288,8 @@ func (d *detector) notePause(pause time.Duration, peers []*peer, now time.Durati
 		return longStall
 	}
 
-	// Extend the time-outs by less than the whole pause. Otherwise a node that keeps stalling would never
-	// time out a dead peer.
+	// Extend the time-outs by less than the whole pause, so that each stall still brings them closer. If whole
+	// pauses were excused, a node that stalls again and again would never time out a dead peer.
 	excused := pause - tolerated
 	for _, p := range peers {
 		p.contact.answerDueSince = min(p.contact.answerDueSince+excused, now)

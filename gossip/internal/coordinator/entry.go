@@ -31,17 +31,18 @@ type claim struct {
 	// the id with a higher token.
 	needsNewToken bool
 
-	// inherited is the cluster time until which this waiting claim is last in line. It is set if the id's
-	// child has failed on an earlier node of the same host, or if earlier nodes of that host have died twice
-	// while they held the id.
+	// inherited is the cluster time until which this waiting claim is last in line because of earlier nodes on
+	// its host. A claim inherits this penalty if the id's child has failed on one of those nodes, or if two of
+	// them have died while they held the id.
 	inherited int64
 
-	// probationEnd is the cluster time at which the lease's probation ends, or zero if the lease is not on
-	// probation. A lease starts on probation if the id's child has recently failed (see setProbation).
+	// A lease starts on probation if the id's child has recently failed. Placement balances such leases
+	// separately from healthy leases (see setProbation). probationEnd is the cluster time at which the probation
+	// ends, or zero if the lease is not on probation.
 	probationEnd int64
 
-	// pins counts how many times the holder has pinned the lease, which forbids placement to move it. The
-	// rebalancer cancels a move if the count has grown since the move was requested.
+	// pins counts how many times the holder has pinned the lease. Placement must not move a pinned lease, so the
+	// rebalancer cancels a move if the count has grown since it requested the move.
 	pins int
 }
 
@@ -57,8 +58,9 @@ func (e *entry) holder() *claim {
 }
 
 // awaitsHolderClaims reports whether the coordinator is still waiting for a holder of the id to resend its
-// claims. That holder is slow, and may have released the lease without the coordinator knowing. The
-// coordinator therefore postpones all decisions about the id.
+// claims. Until those claims arrive, the coordinator cannot know whether the holder has released the lease, and
+// postpones all decisions about the id. This matters for a slow holder, because the coordinator goes on deciding
+// about other ids without its claims (rule Skip slow).
 func (e *entry) awaitsHolderClaims() bool {
 	return slices.ContainsFunc(e.claims, func(c *claim) bool { return c.isLease() && !c.peer.follower.claimsKnown })
 }
@@ -120,7 +122,7 @@ func (e *entry) cancelMove(to *peer) {
 
 func (c *claim) isLease() bool { return c.Token != 0 }
 
-// is reports whether c is the lease with the given node name and Claim.Won. c may be nil.
+// is reports whether c is the lease that the named node got at the cluster time won. c may be nil.
 func (c *claim) is(node string, won int64) bool {
 	return c != nil && c.peer.Name == node && c.Won == won
 }

@@ -38,18 +38,19 @@ func (g *groups) admit(p *peer, s Stream, stated string) {
 	followsSelf := stated == g.self.Name
 	switch {
 	case stated == "" && p.follower.isConnected():
-		// p states no group because it has stalled. Its previous stream is still open, so this node has not
-		// timed it out. Keep p in its group.
+		// p states no group because it has stalled. But p still has an open stream to this node, and this node
+		// would have closed that stream if it had timed p out. So keep p in its group.
 	case followsSelf && !g.leads(p):
-		// p still counts itself in this node's group, but this node has timed it out. Put p into a separate
-		// group. Its name contains a space, and so cannot equal a node's name.
+		// p still counts itself in this node's group, but this node has timed p out. Put p into a separate group.
+		// The name of that group contains a space, so that it cannot be the name of any coordinator.
 		p.group = "before " + stated
 	default:
 		p.group = stated
 	}
 
-	// After a stall, this node is in no group. A Hello on a follower's existing stream shows that the
-	// follower has not timed this node out, so this node rejoins its own group.
+	// After a stall, this node is in no group. A follower that had timed this node out would have closed its
+	// stream. So if the Hello has arrived on the stream that p was already using, p still follows this node, and
+	// this node rejoins its own group.
 	if followsSelf && p.follower.stream == s && g.own() == "" {
 		g.lead()
 	}
@@ -82,16 +83,19 @@ func (g *groups) sizes(m *members) (sizes map[string]int, complete bool) {
 	}
 	delete(sizes, "")
 
-	// The coordinator may go on without the claims of a slow node only if there is a single group. If several
-	// groups are meeting, it does not know which of them the slow node was in. All leases then need new tokens
-	// too, including the slow node's. So the list is incomplete until that node has sent its claims.
+	// If some claims are still unknown here, they belong to a slow node. The coordinator may go on without them
+	// only if there is a single group. When several groups meet, the slow node may have been in any of them, and
+	// may hold leases from another coordinator. Its leases also need new tokens, as all leases do when groups
+	// meet (rule Token).
 	return sizes, allKnown || len(sizes) == 1
 }
 
-// canDecideWithout reports whether the coordinator is allowed to grant ids before p has resent its claims. That
-// is allowed if p is slow and is in the coordinator's group. The coordinator has then granted all of p's leases
-// itself, so they are already on its list (rule Skip slow). It is not allowed while the coordinator is outside
-// its own group, for example after a stall.
+// canDecideWithout reports whether the coordinator may grant ids before p has resent its claims (rule Skip slow).
+// It may if p is slow and is in the coordinator's group. The list contains p's earlier claims, and only this
+// coordinator has granted leases to p since, so none of p's leases is missing from the list.
+//
+// The coordinator must also be in that group itself. It leaves the group when it stalls, because p may have
+// followed another coordinator during the stall.
 func (g *groups) canDecideWithout(p *peer) bool {
 	return p.contact.slow && g.leads(p) && g.leads(g.self)
 }

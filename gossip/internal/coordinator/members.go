@@ -130,8 +130,8 @@ func (m *members) markUnreadable(name string) { m.unreadable[name] = never }
 
 // markFailed records that memberlist reports a node dead.
 func (m *members) markFailed(name string, now time.Duration) {
-	// If the node's metadata is unreadable, this node cannot check whether it is really dead. It might only be
-	// slow, so keep blocking grants for a while. Its patience is unknown, so use this node's own patience.
+	// This node cannot check a node whose metadata is unreadable. Such a node may be slow rather than dead, so
+	// keep blocking grants for one patience. Use this node's own patience, because the named node's is unknown.
 	if m.isUnreadable(name) {
 		m.unreadable[name] = now + m.self.Patience
 	}
@@ -177,8 +177,7 @@ func (m *members) markGone(p *peer, now time.Duration) {
 	}
 }
 
-// expire removes the peers that have been gone for forgetAfter. It also removes the nodes in m.unreadable
-// whose time to block grants has passed.
+// expire removes the peers that have been gone for forgetAfter, and the expired entries of m.unreadable.
 func (m *members) expire(now time.Duration) {
 	m.peers = slices.DeleteFunc(m.peers, func(p *peer) bool { return p.presence == gone && now-p.since > forgetAfter })
 	maps.DeleteFunc(m.unreadable, func(_ string, until time.Duration) bool { return until < now })
@@ -249,13 +248,14 @@ func (m *members) accountsFor(name, addr string) bool {
 	})
 }
 
-// lastContact estimates when p was last in contact with this node's host. It returns the latest possible time.
+// lastContact estimates when p was last in contact with this node's host. Where it has to guess, it chooses the
+// latest possible time.
 //
-// This node exchanges pings with only a few nodes of p's host, and so does not see all of p's contacts. It
-// therefore assumes that p was in contact whenever a sibling of p was. That assumption ends when this node
-// begins to wait for p to answer a check.
+// Most nodes of another host never exchange a ping with this node, so p may be alive although nothing arrives
+// from it. A contact with a sibling of p therefore counts as a contact with p, but only up to the time at which
+// this node began to wait for p to answer a check.
 //
-// The result is never before p.arrivedAt, because p may have had contacts before this node learnt of p.
+// This node knows nothing about p's contacts before it learnt of p, so it assumes a contact at p.arrivedAt.
 func (m *members) lastContact(p *peer) time.Duration {
 	at := max(p.contact.contactAt, p.arrivedAt)
 	for _, q := range m.peers {
@@ -266,16 +266,15 @@ func (m *members) lastContact(p *peer) time.Duration {
 	return at
 }
 
-// mayHaveLivedUntil returns the time until which a peer that has just been found to have ended is assumed to
-// have answered pings. The time matters because each answer extends the leases of the node that sent the ping.
-// Normally the result is now.
-//
-// There is one exception: this node is a follower, and knows the peer only from the messages of other nodes. A
-// follower waits one time-out before it checks such a peer, and so finds out late that the peer has ended. It
-// therefore uses the time at which it first heard of the peer. That is safe, because the coordinator waits for
-// the peer's claims, and records the later time when it finds that the peer has ended.
+// mayHaveLivedUntil is called when this node learns that the named node has ended. It returns the time until
+// which that node is assumed to have answered the pings of outsiders. Each answer extends an outsider's leases,
+// so a later time makes grants wait longer. The exact time of the end is unknown, so the result is normally now.
 func (m *members) mayHaveLivedUntil(name string, now time.Duration) time.Duration {
 	if p := m.find(name); p != nil && p.presence == rumored && !m.isCoordinator() {
+		// A follower waits one time-out before it checks a rumored peer, so it learns of p's end late. Returning
+		// now would delay grants needlessly. An earlier time is safe, because the coordinator makes its own
+		// estimate: it checks p at once, does not grant ids while it waits for p's claims, and uses the time at
+		// which it finds that p has ended.
 		return p.arrivedAt
 	}
 	return now

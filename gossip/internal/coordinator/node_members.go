@@ -8,12 +8,12 @@ import (
 // This file handles what the driver learns about other nodes, and the time-outs of those nodes. It updates
 // members, detector, absences and outsiders.
 
-// Listed reports that memberlist considers a node alive.
+// Listed tells this node that memberlist considers a node alive.
 func (n *Node) Listed(q Peer) {
 	// A short-lived process, such as a database migration, can shut down before memberlist reports its start.
-	// Ignore such a late report. Otherwise the process would become a member again and then seem to die.
-	// Placement would count that death against its host, and the cluster would wait for its state folder after
-	// a power failure.
+	// Ignore such a late report, which would make the process a member again. Its clean shutdown could then be
+	// mistaken for a death. Placement counts a death against the node's host, and after a power failure the
+	// cluster waits for the state folder of a node that has died.
 	if n.members.hasLeft(q.Name) {
 		return
 	}
@@ -22,12 +22,13 @@ func (n *Node) Listed(q Peer) {
 	n.setAddr(p, q.Addr)
 }
 
-// ListedUnreadable reports that memberlist considers a node alive, but this node cannot parse its metadata.
-// That node may hold any id, so no id is granted while memberlist reports it alive (rule Bad metadata).
+// ListedUnreadable tells this node that memberlist considers the named node alive, but that its metadata cannot
+// be parsed. The named node may hold any id, so no id is granted while memberlist reports it alive (rule Bad
+// metadata).
 func (n *Node) ListedUnreadable(name string) { n.members.markUnreadable(name) }
 
-// AddrChanged reports a node's current address, which may differ from its known address. If the node's
-// metadata was unreadable until now, the node also becomes a member.
+// AddrChanged tells this node the current address of q, which may differ from the known address. If q's metadata
+// was unreadable until now, q also becomes a member.
 func (n *Node) AddrChanged(q Peer) {
 	if n.members.isUnreadable(q.Name) {
 		n.Listed(q)
@@ -51,7 +52,7 @@ func (n *Node) SetAddr(addr string) {
 	n.disconnect()
 }
 
-// Failed reports that memberlist considers a node dead.
+// Failed tells this node that memberlist considers a node dead.
 func (n *Node) Failed(name string) { n.members.markFailed(name, n.clock.now) }
 
 // Ended tells this node that the process of the named node has exited.
@@ -63,25 +64,28 @@ func (n *Node) Ended(name string) {
 	if p != nil {
 		n.dropPeer(p, aliveAt)
 
-		// If too few hosts are left for a quorum, assume that this node is cut off by a netsplit. p may
-		// restart, join the other side, and give that side a quorum, and this node would not learn of it
-		// (rule Assume the worst). The assumption is not needed if the leases of all outsiders have already
-		// lapsed.
+		// If too few hosts are left for a quorum, assume that this node is cut off by a netsplit (rule Assume the
+		// worst). p may restart on the other side and complete a quorum there. That side could then hold leases
+		// without this node learning of them.
+		//
+		// Skip the assumption if all leases outside this side have already lapsed. The other hosts have then been
+		// absent for a while, and p's end is more likely a deploy beside a dead host, which should not delay
+		// grants.
 		if !n.quorum.isPossibleAmong(&n.members) && !n.outsiders.haveAllLapsed(n.clock.now) {
 			n.outsiders.noteCutOff()
 		}
 	}
 
-	// With a quorum, tell the followers that the node has ended, because they usually cannot prove it
-	// themselves. A refused connection is not enough: the stream with the node must have closed too, and
-	// followers have no streams with each other (rule Refusal).
+	// With a quorum, tell the followers that the node has ended, because they usually cannot prove it themselves.
+	// The usual proof has two parts: the node's port refuses connections, and its kernel has closed its stream
+	// (rule Refusal). Followers have no streams with each other, so they never see the second part.
 	if (p != nil || wasOutsider) && n.quorum.isRequired() && n.members.isCoordinator() {
 		n.sendToFollowers(Message{Ended: []string{name}})
 	}
 }
 
-// Refused reports that a node's port refuses both TCP connections and UDP packets. bySibling is true if a
-// sibling of that node, on its own host, has confirmed the refusal.
+// Refused tells this node that the named node's port refuses both TCP connections and UDP packets. bySibling is
+// true if a sibling of the named node has confirmed the refusal from their shared host.
 //
 // A refusal normally means that the node has ended, but a firewall can also cause it. So a refusal is ignored
 // while a stream with the node is open. With a quorum, a refusal proves that the node has ended only in these
@@ -103,22 +107,22 @@ func (n *Node) Refused(name string, bySibling bool) {
 	}
 }
 
-// Leaving reports a UDP packet in which a node announces its shutdown. The packet is ignored while a stream
-// with that node is open, because the node's last messages may still be in flight there. The node repeats the
-// announcement at the end of the stream.
+// Leaving tells this node that the named node has announced its shutdown in a UDP packet. The packet is ignored
+// while a stream with the sender is open, because the sender's last messages may still be in flight there. The
+// sender repeats the announcement at the end of the stream.
 func (n *Node) Leaving(name string) {
 	if p := n.members.find(name); p != nil && !n.hasStreamWith(p) {
 		n.Left(name)
 	}
 }
 
-// Left reports that a node has ended its leases and shut down cleanly.
+// Left tells this node that the named node has ended its leases and shut down cleanly.
 func (n *Node) Left(name string) {
 	n.members.markLeft(name)
 	n.Ended(name)
 }
 
-// Heard reports that node q has greeted this node or answered its greeting. clock is q's cluster time.
+// Heard tells this node that q has greeted it or answered its greeting. clock is q's cluster time.
 func (n *Node) Heard(q Peer, clock int64) {
 	n.clock.catchUp(clock)
 	p := n.members.learn(q, n.clock.now)
@@ -126,12 +130,12 @@ func (n *Node) Heard(q Peer, clock int64) {
 	n.heardFrom(p)
 }
 
-// Referred tells this node who the coordinator is. When this node joins the cluster through another node,
-// that node names the coordinator in its greeting (rule Announce).
+// Referred tells this node who the coordinator is. A new node joins the cluster through any member, and that
+// member names the coordinator in its greeting (rule Announce).
 //
-// memberlist alone is not enough, because it takes a while to report a coordinator that has just started. If
-// the other node ended during that time, this node could believe itself the oldest node, and become a second
-// coordinator.
+// memberlist alone is not enough, because it takes a while to report a coordinator that has just started. Until
+// that report, the new node might know only the member through which it joined. If that member ended, the new
+// node would believe itself the oldest node, and become a second coordinator.
 func (n *Node) Referred(coordinator Peer) { n.members.learn(coordinator, n.clock.now) }
 
 func (n *Node) heardFrom(p *peer) {
@@ -147,20 +151,20 @@ func (n *Node) notePresent(p *peer) {
 	n.outsiders.notePresent(p.Peer)
 }
 
-// Accepted reports that a node's machine has accepted the connection of a check, but the node has not
-// answered yet. The driver repeats the call for as long as that connection stays open.
+// Accepted tells this node that the named node's machine has accepted the connection of a check, but its process
+// has not answered yet. The driver repeats the call for as long as that connection stays open.
 func (n *Node) Accepted(name string) {
 	if p := n.members.find(name); p != nil {
 		p.contact.noteAccepted(n.clock.now)
 	}
 }
 
-// Starved reports that this process is short of CPU time or file descriptors, so that other nodes may seem
+// Starved tells this node that its process is short of CPU time or file descriptors, so that other nodes may seem
 // silent through no fault of theirs (rule Starved). The driver repeats the call while the shortage lasts.
 func (n *Node) Starved() { n.detector.noteStarved(n.clock.now) }
 
-// Idled reports that the driver has not run for the given time. A pause of over a second is a stall, during
-// which other nodes may have taken over this node's leases.
+// Idled tells this node that its driver has not run for the given time. A pause of over a second is a stall,
+// during which other nodes may have taken over this node's leases.
 //
 // After a stall, this node leaves its group. A holder without a group loses a conflict against a holder in a
 // group, so the new holders keep their leases. This node rejoins its group when a message on one of its
@@ -246,8 +250,8 @@ func (n *Node) timeOut(p *peer) {
 // dropPeer cleans up after a peer is gone: it takes the peer out of its group, closes its stream, and removes
 // its claims.
 //
-// contactAt is the latest time at which the peer is assumed to have answered a ping from an outsider. Such an
-// answer extends the outsider's leases, so grants have to wait longer.
+// The peer may have answered the pings of outsiders, and so extended their leases, but it can no longer report
+// when. dropPeer therefore also records that the peer may have answered them until contactAt.
 func (n *Node) dropPeer(p *peer, contactAt time.Duration) {
 	n.outsiders.noteLost(p, contactAt, !slices.ContainsFunc(n.members.present(), p.SameHost))
 	n.groups.remove(p)

@@ -14,12 +14,12 @@ func (n *Node) updateRecord(id string) {
 	n.history.reconcile(id, n.list.holderOf(id), &n.members, n.clock)
 }
 
-// updateRecords updates the next PageSize changed records of the table to match the list. Call it only on a
-// coordinator that knows the claims of all nodes.
+// updateRecords compares the records that have changed in the table with the list, and updates them to match it.
+// Each call handles up to PageSize changes. Call it only on a coordinator that knows the claims of all nodes.
 func (n *Node) updateRecords() {
-	// A node that has loaded its state folder, but has neither followers nor claims yet, may still be looking
-	// for its cluster. The leases recorded in the folder may still be running in that cluster, so do not
-	// record them as ended yet (rule Restored lease).
+	// A node that has loaded its state folder, but has no followers and has not claimed an id yet, may still be
+	// looking for its cluster. The leases that the folder shows may still be running in that cluster. They are
+	// not on this node's list, so reconcilePage would wrongly record them as ended (rule Restored lease).
 	isOnlyRestored := n.folder != nil && n.claims.last == 0 && !n.members.hasFollowers()
 	if !isOnlyRestored {
 		n.history.reconcilePage(&n.list, &n.members, n.clock)
@@ -81,10 +81,13 @@ func (n *Node) receiveRecords(s Stream, records []Record) {
 	}
 }
 
-// reloadOutdated handles a follower that joins after the cluster has stopped waiting for the follower's state
-// folder (see resumption). The follower may upload a newer checkpoint than the id's holder has loaded. The
-// coordinator then asks the holder to release its lease, so that the next holder loads the newer checkpoint
-// before a save replaces it (rule Late folder). Call reloadOutdated before merging the records in m.
+// reloadOutdated makes a child load its checkpoint again if the child has loaded an outdated copy (rule Late
+// folder). Call it before merging the records in m.
+//
+// After a restart of all nodes, the cluster waits only a limited time for their state folders. A follower that
+// joins later may upload a newer checkpoint than the id's holder has loaded, and the holder's next save would
+// replace it. So the coordinator asks the holder to release its lease, and the next holder loads the newer
+// checkpoint.
 func (n *Node) reloadOutdated(from *peer, m Message) {
 	if !n.resumption.isLate(from, m) {
 		return
@@ -92,9 +95,9 @@ func (n *Node) reloadOutdated(from *peer, m Message) {
 	for _, r := range m.Records {
 		id, _ := parseRecordID(r.ID)
 		holder, isNewer := n.list.holderOf(id), r.Checkpoint.compare(n.table.get(r.ID).Checkpoint) > 0
-		// Do not ask for a release if the checkpoint has a higher token than the holder. Such a checkpoint
-		// comes from the other side of a netsplit. The holder then keeps its lease, gets a new token, and
-		// saves its own checkpoint again.
+		// A checkpoint from before the restart has a lower token than the holder. A higher token means that the
+		// checkpoint was saved under a later lease, on the other side of a netsplit. Do not ask for a release in
+		// that case: the holder gets a new token and saves its own checkpoint again (rule Save again).
 		if holder != nil && isNewer && r.Checkpoint.Token < holder.Token {
 			n.sendClaim(holder.peer, Claim{Number: holder.Number, Move: true})
 		}

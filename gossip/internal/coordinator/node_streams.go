@@ -9,7 +9,7 @@ func (n *Node) Accept() Stream {
 	return n.lastStream
 }
 
-// Closed reports that a stream has ended, or could not be opened.
+// Closed tells this node that a stream has ended, or could not be opened.
 func (n *Node) Closed(s Stream) {
 	if s == n.upstream.stream {
 		n.upstream.noteClosed()
@@ -19,10 +19,10 @@ func (n *Node) Closed(s Stream) {
 	}
 }
 
-// HungUp reports that a stream has reached EOF without a warning from the node at the other end. When a process
+// HungUp tells this node that a stream has reached EOF without a warning from the other end. When a process
 // exits, the kernel closes its streams in this way. A firewall cannot cause an EOF, because it can only reset a
-// stream. So a hang-up is evidence that the other process has died (rule Refusal). Call HungUp before Closed,
-// and never for a stream that a third node relays.
+// stream. So a hang-up is evidence that the process at the other end has died (rule Refusal). Call HungUp before
+// Closed, and never for a stream that a third node relays.
 func (n *Node) HungUp(s Stream) {
 	if p := n.peerOn(s); p != nil {
 		p.contact.noteHungUp()
@@ -54,8 +54,8 @@ func (n *Node) Receive(s Stream, m Message) {
 	n.clock.catchUp(m.Clock)
 	for _, q := range m.Peers {
 		if m.Contacts.find(q.Name).Missing {
-			// Skip a node that the sender has timed out. The sender includes it in Peers only because a
-			// coordinator of release 0.5 or earlier does not read Contacts.
+			// m.Contacts says that the sender has timed q out, so do not add q as a member. The sender also names
+			// q in m.Peers only for a coordinator of release 0.5 or earlier, which does not read m.Contacts.
 			continue
 		}
 		p := n.members.learn(q, n.clock.now)
@@ -133,10 +133,12 @@ func (n *Node) sayHello() {
 	})
 }
 
-// possibleHolders returns the nodes to name in a Hello, so that the coordinator waits for their claims. These
-// are all nodes that are not gone, including those that this node knows only from the messages of others. A
-// coordinator that has just joined the cluster may have no other way to learn of them in time, because its
-// predecessor announced them before it joined (rule Announce).
+// possibleHolders returns the nodes to name in a Hello, so that the coordinator waits for their claims. These are
+// all nodes that are not gone, including those that this node knows only from the messages of others.
+//
+// A coordinator announces each new node once, to its current followers. A node that joins later misses that
+// announcement. If it then becomes the coordinator, the Hellos may be its only way to learn of the announced node
+// before it grants ids (rule Announce).
 //
 // With a quorum, the result also includes the nodes that have recently timed out. Message.Contacts reports
 // them too, but a coordinator of release 0.5 or earlier ignores that field.
@@ -228,10 +230,10 @@ func (n *Node) receiveHello(s Stream, m Message) {
 	}
 	n.setClaims(p, m.Claims)
 
-	// A node that is new to the cluster needs all checkpoints. Normally it can be recognized by having neither
-	// a group nor claims. That test fails for a node that shares its host (it has a HostID), because it meets
-	// its siblings first and may have formed a group with them. Such a node counts as new until it sets
-	// Message.Resumed, which means that it is ready for loads and saves.
+	// A node that is new to the cluster needs all checkpoints. A new node normally has neither a group nor
+	// claims. But a node with a HostID meets its siblings first, and may already have formed a group with them.
+	// So such a node also counts as new while m.Resumed is false, that is, until its cluster serves loads and
+	// saves.
 	isNewNode := m.Hello.Group == "" && len(m.Claims) == 0 || p.HostID != "" && !m.Resumed
 	n.answerHello(p, isNewStream && isNewNode)
 }
@@ -284,16 +286,18 @@ func (n *Node) receiveFromFollower(p *peer, m Message) {
 	}
 }
 
-// recheckNamedPeer is called when a node of another group names the peer p in its Hello. p may have joined that
-// group, even during a netsplit that was too short for this node to notice. So the coordinator waits for a new
-// Hello from p, which states p's group and claims (rule Conflict).
+// recheckNamedPeer is called when a node of another group names the peer p in its Hello. The sender has been in
+// touch with p or has heard of it, so p may have joined the sender's group and got leases there. Even a netsplit
+// that was too short for this node to notice allows that. The coordinator therefore waits for a new Hello from p,
+// which states p's group and claims (rule Conflict).
 //
-// isRepetition is true if the sender also named p in its previous Hello. If p is gone, the coordinator then
-// does not wait for it again. Otherwise a dead peer would keep the groups from merging forever: its time-out
-// would trigger new Hellos, those Hellos would name it again, and it would time out again.
+// isRepetition is true if the sender also named p in its previous Hello.
 func (n *Node) recheckNamedPeer(p *peer, isRepetition bool) {
 	switch {
 	case p.presence == gone && !isRepetition:
+		// p may be alive in the sender's group, so wait for it again, but only the first time that the sender
+		// names it. If p is dead, it times out, and each time-out makes the followers send new Hellos
+		// (rule Resend). If those Hellos restarted the wait, the groups would never merge.
 		n.members.setPresence(p, rumored, n.clock.now)
 	case p.follower.claimsKnown && p.follower.isConnected() && p.group == n.groups.own():
 		n.askForClaims(p)

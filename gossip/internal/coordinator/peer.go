@@ -20,8 +20,9 @@ type peer struct {
 	left      bool          // the peer has shut down cleanly; never reset, because a restarted process gets a new name
 	arrivedAt time.Duration // when this node first learnt of the peer, or when the peer last returned after being gone
 
-	// hostDeaths counts the deaths on the peer's host within placement.FlapMemory before arrivedAt. The
-	// higher the count, the longer the rebalancer waits before it spreads ids to the peer.
+	// hostDeaths counts the recent deaths on the peer's host, as of arrivedAt. A death is recent for
+	// placement.FlapMemory. The higher the count, the longer the rebalancer waits before it moves ids to the peer
+	// to balance the load.
 	hostDeaths int
 
 	// Any part may change these two fields, but only by calling their methods.

@@ -48,8 +48,8 @@ func (q *quorum) sustainsLeases() bool { return !q.isRequired() || q.inPeriod }
 // endPeriod ends the period during which this node may keep its leases, if the period's time is up. It
 // reports whether it did so.
 //
-// Call it before quorum.count. A node that was frozen for longer than the time-out must lose its leases. If
-// it reached its quorum again on waking, count would extend the period and hide the gap.
+// Call it before quorum.count. A node that has stalled for longer than the time-out must lose its leases. If the
+// node reached its quorum again on waking and count ran first, count would extend the period and hide the gap.
 func (q *quorum) endPeriod(now time.Duration) bool {
 	if !q.inPeriod || now < q.until {
 		return false
@@ -78,14 +78,15 @@ func (q *quorum) count(m *members, now time.Duration) {
 	q.inPeriod = true
 }
 
-// areEnoughCopies reports whether a save may be confirmed once the nodes in storedBy have stored it. The save
-// must be on two hosts, so that it survives the loss of either. If a quorum is configured, the save must be
-// on a quorum of hosts. Any two quorums share a host, so every later quorum then has a copy (rule Enough
-// copies).
+// areEnoughCopies reports whether a save may be confirmed once the nodes in storedBy have stored it (rule Enough
+// copies). The save must be on two hosts, so that it survives the loss of either. If a quorum is configured, the
+// save must be on a quorum of hosts. A quorum is meant to be a majority, so every later quorum then includes a
+// host with a copy.
 //
-// A host counts as a copy only when all its nodes, except slow nodes, have stored the save. Any single node
-// may be a short-lived process whose copy disappears with it (rule Host copy). A host without a state folder
-// counts only if too few hosts have a folder.
+// A host counts as a copy only when all its nodes, except slow nodes, have stored the save. One node is not
+// enough, because it may be a short-lived process whose copy disappears with it (rule Host copy).
+//
+// Copies on disk are preferred: a host without a state folder counts only if too few hosts have a folder.
 func (q *quorum) areEnoughCopies(storedBy []*peer, m *members) bool {
 	has := func(p *peer) bool { return slices.Contains(storedBy, p) }
 	canStore := func(p *peer) bool { return p == m.self || p.storesRecords() }

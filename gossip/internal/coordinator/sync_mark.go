@@ -2,9 +2,9 @@ package coordinator
 
 import "slices"
 
-// staleAfter is the limit for an up-to-date state folder. If a folder's SyncMark is more than staleAfter older
-// than the newest mark in the cluster, the folder is out of date. Smaller differences are normal, because each
-// node renews its mark only once per noteTimeEvery, and a power failure can come at any point of that interval.
+// staleAfter is how far a state folder's SyncMark may lag behind the newest mark in the cluster before the folder
+// counts as out of date. Some lag is normal: each node renews its mark only once per noteTimeEvery, and the nodes
+// do so at different moments.
 const staleAfter = int64(2 * noteTimeEvery)
 
 // SyncMark is a timestamp in a state folder. It says when the folder last contained all records of a cluster
@@ -34,9 +34,10 @@ func (s SyncMark) supersedes(written SyncMark) bool {
 	return s.At != 0 && (isDue || s.Checkpoints != written.Checkpoints || s.Quorum != written.Quorum)
 }
 
-// majorityQuorum returns the configured quorum if all nodes use the same quorum and it is a majority of the
-// hosts. Any two quorums then share a host. Otherwise it returns zero. The count of hosts includes the nodes
-// that have recently ended or timed out, because a recent save may have relied on their copies.
+// majorityQuorum returns the configured quorum if any two quorums are sure to share a host, and otherwise zero.
+// That requires that all nodes use the same quorum, and that it is a majority of the hosts. The count of hosts
+// includes the nodes that have recently ended or timed out, because a recent save may have relied on their
+// copies.
 func majorityQuorum(m *members) int {
 	size := m.self.Quorum
 	if size < 2 || slices.ContainsFunc(m.peers, func(p *peer) bool { return p.Quorum != size }) {
@@ -52,6 +53,6 @@ func majorityQuorum(m *members) int {
 	return size
 }
 
-// anyNodeAt returns a placeholder for a node, to be passed to CountHosts. CountHosts needs a name, and the
-// address serves as that name. A node and its restarted successor thus count as one host.
+// anyNodeAt returns a Peer that stands for whichever node listens at addr, to be passed to CountHosts. CountHosts
+// tells nodes apart by name, so the address also serves as the name.
 func anyNodeAt(addr, hostID string) Peer { return Peer{Name: addr, Addr: addr, HostID: hostID} }

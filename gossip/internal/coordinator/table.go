@@ -28,8 +28,9 @@ type row struct {
 	Record
 	seq uint64 // the sequence number of the row's last change; zero once the row is evicted
 
-	// from is the stream on which this version of the record arrived, so the record need not be sent back on
-	// that stream. It is zero if this node produced the version itself, by a change or a merge.
+	// from identifies the stream on which this version of the record arrived. The record need not be sent back on
+	// that stream. The field is zero if this node produced the version itself, by changing the record or by
+	// merging two different versions.
 	from Stream
 }
 
@@ -88,8 +89,8 @@ func (t *table) checkpointBatches(yield func([]Record) bool) {
 	}
 }
 
-// merge merges a record into the table. The argument from is the stream on which the record arrived, or zero
-// if this node has created it.
+// merge merges a record into the table. The last argument is the stream on which the record arrived, or zero if
+// this node has created the record.
 func (t *table) merge(record Record, from Stream) {
 	old := t.get(record.ID)
 	merged := old.merge(record)
@@ -138,8 +139,8 @@ func (t *table) split(seq uint64) (upTo, after []change) {
 	return t.log[:i], t.log[i:]
 }
 
-// page returns up to PageSize changes after seq. The result next is the seq to pass for the following page, or
-// zero if this page is the last.
+// page returns up to PageSize changes after seq. It also returns the seq to pass for the following page, or zero
+// if this page is the last.
 func (t *table) page(seq uint64) (changes []change, next uint64) {
 	_, changes = t.split(seq)
 	if len(changes) <= PageSize {
@@ -157,9 +158,8 @@ func (t *table) compact() {
 }
 
 // evict limits the number of idle ids to MaxIdleIDs, by dropping the ids that have been idle longest. An id is
-// idle if no node holds it or waits for it. Dropping an id also drops the separate record that stores its job
-// checkpoint. evict must scan the whole table, so after each scan it does nothing until the table has grown by
-// a tenth.
+// idle if no node holds it or waits for it. evict must scan the whole table, so after each scan it does nothing
+// until the table has grown by a tenth.
 func (t *table) evict(isClaimed func(id string) bool) {
 	if len(t.rows) < t.evictAt {
 		return
@@ -176,7 +176,9 @@ func (t *table) evict(isClaimed func(id string) bool) {
 		case slot == hooks.MainSlot:
 			idle = append(idle, idleID{id, r.changedAt()})
 		case t.rows[id] == nil:
-			// This job checkpoint has no main record. Leave changedAt zero, so that it is evicted first.
+			// r is the extra record of a scheduled job (see slot.go), and the id's own record is missing. Only
+			// that missing record could tell how long the id has been idle. Leave changedAt zero, so that r is
+			// evicted first.
 			idle = append(idle, idleID{id: id})
 		}
 	}
@@ -191,7 +193,8 @@ func (t *table) evict(isClaimed func(id string) bool) {
 	t.evictAt = len(t.rows) + len(t.rows)/10
 }
 
-// drop removes the records of an id in all slots.
+// drop removes the record of an id. If the id is a scheduled job, drop also removes the extra record that stores
+// the job's runs (see slot.go).
 func (t *table) drop(id string) {
 	for slot := range hooks.NumSlots {
 		if r := t.rows[recordID(id, slot)]; r != nil {
