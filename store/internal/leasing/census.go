@@ -6,8 +6,9 @@ type census struct {
 	ownNode string // Config.Name
 
 	// peers contains the other nodes of the cluster, by name. The value is the number of live sessions that
-	// mention the node. A session mentions its owner. If it announces a roll call, it also mentions one node
-	// that has not answered yet. That node therefore remains a peer even if the server has lost its session.
+	// refer to the node, either as their owner or as the node that their roll call waits for
+	// (rollCallValue.Awaits). The second kind of reference keeps a node in peers even if the server has lost
+	// that node's own session.
 	peers map[string]int
 
 	// rollCalls is the number of live sessions that announce a roll call.
@@ -28,7 +29,7 @@ func newCensus(ownNode string) census {
 
 // noteChange updates the counts when a session's value changes from before to after.
 func (c *census) noteChange(before, after sessionValue) {
-	// Add before subtracting, so that a renewal never drops its node's count to zero.
+	// Add before subtracting. Otherwise each renewal would remove a node from c.peers and add it again.
 	c.count(after, +1)
 	c.count(before, -1)
 }

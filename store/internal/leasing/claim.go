@@ -38,7 +38,7 @@ type claim struct {
 	began        time.Time // the start time in the id's record; used to find the lease's entry in the history
 	probationEnd Instant
 	pinned       bool   // placement must not move the lease until Unpin
-	movedToken   uint64 // identifies the last move request delivered to the child (idValue.Move); 0 if none
+	movedToken   uint64 // the idValue.Move that was last delivered to the child; 0 if none
 	condition    highlander.Condition
 	conditionAt  Instant // when the condition last changed
 	lastMessage  message
@@ -96,10 +96,9 @@ func (c *claim) setCondition(condition highlander.Condition, now Instant) {
 	c.condition, c.conditionAt = condition, now
 }
 
-// inheritDemotion makes placement prefer other nodes to this waiting claim for a while. It does so if the
-// id's history shows that earlier processes on this host failed, or died twice, while they held the id. The
-// claim remembers when that period ends, because the history is short and newer entries push the old entries
-// out.
+// inheritDemotion gives this waiting claim a low rank for a while, if the id's history shows that earlier
+// processes on this host failed, or died twice, while they held the id. It saves the end of the demotion in
+// c.inherited, because newer entries may soon push those failures out of the short history.
 func (c *claim) inheritDemotion(node string, startedAt time.Time, clock clock) {
 	if c.Placement == (highlander.Placement{}) || !c.id.History.mentionsHostOf(node) {
 		return
@@ -122,7 +121,7 @@ func (c *claim) endReason() highlander.Reason {
 	case c.disconnected:
 		return highlander.ReasonDisconnected
 	case c.stopping:
-		// This node was frozen, or another node considered this node dead and took the id.
+		// Either this process was suspended for too long, or another node considered it dead and took the id.
 		return highlander.ReasonDied
 	default:
 		return highlander.ReasonStopped

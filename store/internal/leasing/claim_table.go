@@ -36,9 +36,9 @@ type idClaims struct {
 	// higher token.
 	ended *endedLease
 
-	// The field lost describes a lease of the id that this node lost, or released during an outage. The next
-	// holder may have written a guess about that lease's end to the id's history. The field is kept until
-	// Node.amendHistory has corrected the guess.
+	// The field lost describes a lease of the id that this node lost, or released during an outage. Another
+	// node may then have taken the id, and added an entry to the history that only guesses when and why the
+	// lease ended. This node keeps the true outcome here until Node.amendHistory has corrected that entry.
 	lost *endedLease
 }
 
@@ -54,8 +54,8 @@ type endedLease struct {
 	extended  bool // rule Ride out was extending the lease when it was lost or released
 }
 
-// noteSuccessor is given the time at which the id's next lease began. If this node was then still riding out
-// an outage with lease e, two children ran at once. noteSuccessor records that overlap for the history.
+// noteSuccessor records for the history that two children ran at once, if the id's next lease began while
+// this node was still riding out an outage with the ended lease. nextBegan is when the next lease began.
 func (e *endedLease) noteSuccessor(nextBegan time.Time) {
 	if e.extended && nextBegan.Before(e.end.Time) && e.end.OverlapSince.IsZero() {
 		e.end.OverlapSince = nextBegan
@@ -96,7 +96,7 @@ func (t *claimTable) detach(c *claim) Lease {
 }
 
 // attach undoes detach once the id's record is restored: renewals of the session extend the lease again. The
-// lease also adopts the record's token, because a record is restored with a higher token.
+// restored record has a higher token than before, and the lease adopts that token.
 func (t *claimTable) attach(c *claim) Lease {
 	t.setOwnEnd(c, 0)
 	c.token = max(c.token, c.id.usedToken, c.id.Token)
@@ -108,19 +108,20 @@ func (t *claimTable) attach(c *claim) Lease {
 func (t *claimTable) expire(c *claim, v *validity, now Instant) Loss {
 	t.lose(c, cmp.Or(c.ownEnd, v.end()), v, now)
 
-	// Choose the reason for the history. If expire is called on time, the server has failed to confirm a
-	// renewal. If the call is more than maxDelay late, this process was frozen, and the server may be fine.
+	// Choose the reason for the history. Normally expire is called as soon as the child is due to stop, and
+	// the cause is that the server has not confirmed a renewal. A call that is more than maxDelay late means
+	// that this process was suspended, so the server is not necessarily at fault.
 	const maxDelay = time.Second
 	c.disconnected = now.Sub(stopAt(c.ownEnd, c.StopWithin)) < maxDelay
 	return Loss{Claim: c.number, End: c.ownEnd}
 }
 
 // concede marks a lease as lost because another node has taken the id or expired this node's session. The
-// next child may already be running, so the returned Loss stops this child at once. The exception is a lease
-// that was riding out an outage: there the overlap is expected, and the child gets its normal time to stop.
+// id's next child may already be running, so the returned Loss normally stops this node's child at once.
 func (t *claimTable) concede(c *claim, v *validity, now Instant) Loss {
 	t.lose(c, t.leaseEnd(c), v, now)
 	if c.extended {
+		// Rule Ride out accepts that two children may overlap, so give the child its normal time to stop.
 		c.disconnected = true
 		return Loss{Claim: c.number, End: c.ownEnd, Conflict: true}
 	}

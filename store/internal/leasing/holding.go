@@ -21,7 +21,8 @@ const firstToken = 1
 func (h holding) taken(id *idState, l liveness) idValue {
 	value := h.heldFor(id.waiting[0])
 	switch {
-	case id.showsEndedLease(): // this node held the id under an earlier session
+	case id.showsEndedLease():
+		// The previous holder was an earlier session of this node, so this node knows how the lease ended.
 		value.addEnd(id.ended)
 	case id.holder != nil && !id.Forgotten:
 		value.History = value.History.with(id.inferredEnd(l))
@@ -36,25 +37,26 @@ func (h holding) keep(id *idState) plan {
 		return waitUntil(Never)
 	}
 
-	// The record was deleted, damaged or reverted to an older value. Restore it at once, with a new token
+	// If the record was deleted, damaged or reverted to an older value, restore it at once, with a new token
 	// (rule Doubt).
 	if !id.namesHolder(h.self) {
 		return writeAt(h.now, h.heldFor(c))
 	}
 
-	// Set Meta and HolderRank from the claim that holds the lease. The previous holder copied them from
-	// HeirMeta and HeirRank, which this node may have written for an earlier claim.
 	isOnProbation := h.now < c.probationEnd
 	value := id.idValue
 	value.Idle = idleValue{}
+
+	// Meta and HolderRank in the record may be out of date. If this node received the id as the heir, they
+	// are the values that it wrote when it became the heir, possibly for an earlier claim.
 	value.Meta = c.Meta
 	value.HolderRank = placement.HolderRank(c.Placement, isOnProbation)
 	if c.pinned && id.isMovingByPlacement() && value.HolderRank.IsSpread() {
 		value.Busy = id.Token
 	}
 
-	// If only the child's condition has changed, delay the write. A release often follows such a change, and
-	// would have to wait until this write is confirmed.
+	// If only the child's condition has changed, delay the write, because a release often follows such a
+	// change. A node has only one unconfirmed write per record, so writing now would hold up that release.
 	at := h.now
 	if value == id.idValue {
 		at = max(c.conditionAt, id.changedAt).Add(conditionDelay)
@@ -93,9 +95,8 @@ func (h holding) markIdle(id *idState, at Instant) plan {
 	return writeAt(at, value)
 }
 
-// released returns the value that releases an id. If toHeir is true, the heir becomes the holder. Otherwise
-// this node becomes the holder again if it has another waiting claim, and if not, the id is left without a
-// holder.
+// released returns the value that releases an id. The new holder is the heir if toHeir is true, or else this
+// node if it has another waiting claim. In all other cases the id is left without a holder.
 func (h holding) released(id *idState, toHeir bool) idValue {
 	value := h.vacated(id)
 	switch {
@@ -108,8 +109,8 @@ func (h holding) released(id *idState, toHeir bool) idValue {
 		value = h.heldFor(id.waiting[0])
 	}
 
-	// Add a history entry only if this node had a lease. It had none if the id was handed to it after it had
-	// stopped waiting.
+	// Add a history entry only if a lease began with the record's token. For example, no lease begins if this
+	// node receives the id after it has stopped waiting.
 	if id.showsEndedLease() {
 		value.addEnd(id.ended)
 		if value.Holder == "" {

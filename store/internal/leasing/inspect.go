@@ -21,10 +21,11 @@ type Inspection struct {
 	pause            highlander.Pause
 }
 
-// inspectedID is a highlander.IDStatus whose history, failure and checkpoint are not parsed yet.
+// inspectedID is the status of an id, as an Inspection holds it. Its history, failure and checkpoint are
+// still in their stored form. The method parse decodes them and adds them to the status.
 type inspectedID struct {
-	// status.History has at most one entry here: the end of the latest lease, if that lease has ended but the
-	// stored history does not list it yet. inspectedID.parse appends the stored history.
+	// Until parse runs, status.History is normally empty. If the latest lease has ended but the stored
+	// history does not list it yet, status.History contains the end of that lease.
 	status highlander.IDStatus
 
 	since      time.Time

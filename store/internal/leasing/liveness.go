@@ -10,7 +10,7 @@ import (
 
 const (
 	// "highlander status" reports a node as silent once it has missed missedRenewals renewals and at least
-	// minSilence has passed. silenceLimit shortens that time if the TTL is too short for it.
+	// minSilence has passed. With a short TTL, a node is reported sooner: see silenceLimit.
 	missedRenewals = 3
 	minSilence     = 3 * time.Second
 
@@ -24,9 +24,10 @@ const (
 //
 // It is not enough to check whether a session is marked as ended. "highlander status" must show a silent node
 // before its session expires, and if all nodes have died, no node is left to expire their sessions. So
-// liveness also compares the timestamp of a session's last renewal with this node's wall clock. The clocks of
-// two hosts can differ, so no lease ever depends on the result, and an inspection first waits to see whether
-// a renewal arrives (see probeTimeLeft).
+// liveness also compares the timestamp of a session's last renewal with this node's wall clock.
+//
+// That comparison can be wrong, because the clocks of two hosts can differ. No lease ever depends on it.
+// Before status shows a node as silent, it also waits briefly for a renewal: see probeTimeLeft.
 type liveness struct {
 	clock
 	sessions   *sessionTable
@@ -35,11 +36,14 @@ type liveness struct {
 }
 
 // intervalOf returns the longest expected time between two renewals of s. A holder renews more often than
-// other nodes, and announces its interval in its session. intervalOf ignores the announced interval until s
-// has been a holder for minSilence, because a new holder may still be renewing at the slower rate.
+// other nodes, and announces how often in sessionValue.Interval.
 func (l liveness) intervalOf(s *session) time.Duration {
 	longest := slowestRenewInterval(l.sessions.timeout(s))
-	isAnnounced := s.Interval > 0 && s.Interval <= longest.Milliseconds() // releases up to 0.3 do not announce an interval
+
+	// Highlander 0.3 and earlier do not announce an interval.
+	isAnnounced := s.Interval > 0 && s.Interval <= longest.Milliseconds()
+
+	// A node that has only just become a holder may still be renewing at the slower rate.
 	isNewHolder := s.holdingSince != 0 && l.now.Sub(s.holdingSince) < minSilence
 	if !isAnnounced || !s.holdsAny() || isNewHolder {
 		return longest
@@ -47,19 +51,20 @@ func (l liveness) intervalOf(s *session) time.Duration {
 	return time.Duration(s.Interval) * time.Millisecond
 }
 
-// sinceRenewal returns the time since the last renewal of a stored session. If this node has seen the record
-// change, it measures from that change. Otherwise it also considers the timestamp in the record, because the
-// renewal may be much older than this node's watch.
+// sinceRenewal returns the time since the last renewal of a stored session.
 func (l liveness) sinceRenewal(s *session) time.Duration {
 	watched := l.now.Sub(s.changedAt)
 	if s.seenRenewed || s.unreadable != nil {
 		return watched
 	}
+
+	// The record has not changed since this node's first snapshot, so s.changedAt is only the time of that
+	// snapshot. The renewal may be much older, which only the timestamp in the record can show.
 	return max(watched, l.timeOfDay().Sub(s.lastRenewal()))
 }
 
-// silence returns the time since the last renewal of s. If the session was resting, the time is counted from
-// the end of the rest instead.
+// silence returns the time since the last renewal of s, not counting any rest that the session announces. The
+// result is negative until that rest has ended.
 func (l liveness) silence(s *session) time.Duration {
 	return l.now.Sub(s.silentFrom(l.now.Add(-l.sinceRenewal(s))))
 }
@@ -73,9 +78,9 @@ func (l liveness) silenceLimit(s *session) time.Duration {
 	return min(limit, ttl)
 }
 
-// looksDead reports whether a session appears to be dead although it is not marked as ended. That is the case
-// if its record is missing. Another node's session also looks dead once its silence exceeds both its TTL and
-// the time for which it can ride out an outage.
+// looksDead reports whether a session appears to be dead although it is not marked as ended. Any session
+// looks dead if its record is missing. Another node's session also looks dead once it has been silent for
+// longer than both its TTL and the time for which it can ride out an outage.
 func (l liveness) looksDead(s *session) bool {
 	if s.revision == "" || s == l.self {
 		return s.revision == ""
@@ -103,7 +108,8 @@ func (l liveness) probeTimeLeft() time.Duration {
 }
 
 // areAllSilent reports whether live sessions exist but none has been renewed recently. Unlike isSilent, it
-// does not allow extra time for resting nodes, because a crowd as a whole still renews often.
+// does not allow extra time for a rest. Resting nodes renew at different times, so a healthy crowd always has
+// a session that was renewed recently.
 func (l liveness) areAllSilent() bool {
 	found := false
 	for _, s := range l.sessions.byKey {
@@ -116,8 +122,8 @@ func (l liveness) areAllSilent() bool {
 }
 
 // reportedMembers returns the nodes that "highlander status" lists: those that appear to be alive, and those
-// that may be riding out an outage. It judges each node by its latest session. A node is in missing if that
-// session has been expired, and otherwise in members.
+// that may be riding out an outage. It judges each node by its latest session. The second result contains the
+// nodes whose session has been expired, and the first result contains the others.
 func (l liveness) reportedMembers() (members, missing []highlander.Member) {
 	latest := map[string]*session{}
 	for _, s := range l.sessions.byKey {
@@ -127,8 +133,8 @@ func (l liveness) reportedMembers() (members, missing []highlander.Member) {
 	}
 
 	for node, s := range latest {
-		// An ended session may hold no id because other nodes have taken its ids. Its node may not know that
-		// yet, and may still be running the children.
+		// A node rides out an outage only if it runs a child. Assume that the node of an ended session does,
+		// even if the session holds no id: other nodes may have taken its ids without the node knowing.
 		mayHaveChild := s.Ended || s.holdsAny()
 		ridesOut := mayHaveChild && !l.isRenewing(s) && s.rideOutLeft(l.clock) > 0
 		if node == "" || (!l.isAlive(s) && !ridesOut) {

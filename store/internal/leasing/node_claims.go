@@ -49,11 +49,11 @@ func (n *Node) SetCondition(number ClaimID, condition highlander.Condition) {
 func (n *Node) Pin(number ClaimID) bool {
 	c := n.claims.byNumber[number]
 	if c == nil || c.id.lease != c {
-		return true // the lease has ended, so it cannot move
+		return true // the claim holds no lease, so there is nothing that could move
 	}
 	if c.id.namesHolder(n.own.current) {
-		// Deliver a pending move first. Otherwise a scheduled job whose runs follow each other without a gap
-		// could keep the lease pinned and postpone the move forever.
+		// Deliver a pending move first. A scheduled job pins its lease during each run. If one run follows
+		// another without a gap, the job could otherwise postpone the move forever.
 		n.deliverMove(c.id)
 	}
 	return c.pin()
@@ -138,8 +138,7 @@ func (n *Node) updateLease(id *idState) Instant {
 }
 
 // renewLease handles a lease whose record names this node as the holder. It lets renewals of the session
-// extend the lease, and reports any new token, message or move request to the driver. If the session is about
-// to expire, it tells the child to stop.
+// extend the lease, and reports any new token, message or move request to the driver.
 func (n *Node) renewLease(id *idState) Instant {
 	c := id.lease
 	if c.ownEnd != 0 || id.Token > c.token {
@@ -150,6 +149,7 @@ func (n *Node) renewLease(id *idState) Instant {
 	}
 	next := n.deliverMove(id)
 
+	// If no renewal was confirmed in time, tell the child to stop, so that it returns before the lease ends.
 	if n.now >= stopAt(n.validity.end(), c.StopWithin) {
 		n.ready.Lost = append(n.ready.Lost, n.claims.expire(c, &n.validity, n.now))
 	}
@@ -157,8 +157,8 @@ func (n *Node) renewLease(id *idState) Instant {
 }
 
 // deliverMove passes a move request from the id's record to the driver, which then stops the child. Each
-// request is delivered once. Delivery is postponed while the next lease cannot begin, because the id would be
-// left without a running child.
+// request is delivered once. Delivery is postponed while the next lease cannot begin. Otherwise the child
+// would stop, and no other child could take over.
 func (n *Node) deliverMove(id *idState) Instant {
 	c := id.lease
 	switch pausedUntil := max(n.pause.until, id.pausedUntil); {
@@ -168,8 +168,8 @@ func (n *Node) deliverMove(id *idState) Instant {
 	case !isGone(id.heir) && id.heir.RollCall.Until != 0:
 		// Wait, because the heir cannot begin a lease until its roll call has ended.
 	case !isGone(id.heir) && id.heir.announcesRest():
-		// Wait, because a resting heir may have died unnoticed. If the heir is alive, it soon renews its
-		// session and stops announcing a rest.
+		// Wait, because a resting heir may have died unnoticed. A live node stops resting as soon as it sees
+		// that it is the heir, and announces that in a renewal.
 	case n.validity.isServerUnreachable(n.now):
 		n.agenda.awaitRenewal(id)
 	default:
@@ -179,9 +179,9 @@ func (n *Node) deliverMove(id *idState) Instant {
 	return Never
 }
 
-// awaitStop handles a lease whose child was told to stop. Normally this node keeps the lease in id.lease
-// until the child returns and the driver calls Release. If the record no longer names this node as the
-// holder, awaitStop waits for the child only until the lease expires.
+// awaitStop handles a lease whose child was told to stop. While the record names this node as the holder, the
+// lease stays in id.lease until the child returns and the driver calls Release. Otherwise awaitStop ends the
+// lease when it expires, even if the child has not returned yet.
 func (n *Node) awaitStop(id *idState) Instant {
 	if id.holder == n.own.current {
 		return Never

@@ -1,8 +1,7 @@
 package leasing
 
-// The methods in this file choose which rule applies to an id. The choice depends on the session, the pause
-// and the claims together, and the order of the checks is what makes the protocol safe. That is why these
-// methods, like updateLease, belong to Node and not to one of its parts.
+// The methods in this file choose which rule applies to an id. The protocol's safety depends on the order of
+// their checks. They belong to Node because they read several of its parts: ownSession, pause and claimTable.
 //
 // The rules are named as in docs/design/server-protocol.md. A result of type Instant is the time at which the
 // id needs its next decision, unless an event arrives first.
@@ -56,7 +55,7 @@ func (n *Node) updateRecord(id *idState) Instant {
 		return n.writeID(id, n.contender().create(id))
 	}
 
-	// The child is still stopping. Wait, because the id may be released only after the child has returned
+	// Wait if the child is still stopping, because the id may be released only after the child has returned
 	// (rule Release).
 	if id.lease != nil {
 		return Never
@@ -108,9 +107,9 @@ func (n *Node) beginOrRelease(id *idState) Instant {
 		return n.release(id)
 	}
 
-	// A new lease needs a token above n.tokenFloor. If the record's token is too low, write a higher token
-	// first. That happens if the previous holder handed the id over without knowing this node's tokenFloor,
-	// or if the server has lost the write of a higher token.
+	// A new lease needs a token above n.tokenFloor, which covers earlier tokens that the records may not
+	// show. The record's token can be too low if the previous holder chose it without knowing this node's
+	// tokenFloor, or if the server has lost a later write. In that case, write a higher token first.
 	if id.Token <= n.tokenFloor {
 		value := id.idValue
 		value.Token = n.holding().nextToken(id)
@@ -130,37 +129,39 @@ func (n *Node) begin(id *idState) Instant {
 	return n.decide(id)
 }
 
-// release implements rule Release. It normally hands the id to its heir. It skips the heir if the heir is
-// unresponsive, or if this node lost the lease involuntarily and placement gives the id back to this node.
-// This node never begins another lease with the old token, even if the record still shows that token.
+// release implements rule Release. It normally hands the id to its heir.
 func (n *Node) release(id *idState) Instant {
+	// Never begin another lease with the old token, even while the record still shows that token.
 	id.useToken(id.topToken)
 
+	// Skip an unresponsive heir, which may be dead. Also skip the heir if this node has lost the lease, for
+	// example in an outage, and placement prefers that this node take the id again.
 	regains := len(id.waiting) > 0 && n.contender().regains(id)
 	toHeir := n.sessions.isResponsive(id.heir, n.now) && !regains
 	return n.writeID(id, writeAt(n.now, n.holding().released(id, toHeir)))
 }
 
-// repair implements rule Unreadable. An id whose record cannot be parsed is not necessarily free, because a
-// newer version of Highlander may have written the record for a live holder. So repair replaces the record
-// only once every lease of the id must have ended.
+// repair implements rule Unreadable: it replaces an id's record that cannot be parsed. The id may still have
+// a holder, so repair first waits until no lease of the id can be running. It never replaces a record that is
+// marked with a newer format, because such a record is not damaged.
 func (n *Node) repair(id *idState, notBefore Instant) Instant {
 	if isNewerFormat(id.unreadable) {
 		return Never
 	}
 
-	// A holder that uses the same record format as this node either restores the record at once, or stops its
-	// child within a TTL. So the record can be replaced after a TTL, with two exceptions. Keep waiting if the
-	// damaged record still names another holder whose session has not ended, or if any live node uses a newer
-	// format.
+	// Wait while the damaged record still names another holder whose session has not ended.
 	if id.holder != n.own.current && !isGone(id.holder) {
 		return Never
 	}
+
+	// Also wait while any live node uses a newer format, because that node may have written the record and
+	// may hold the id. No event occurs when such a node stops renewing, so check again after a TTL.
 	if n.sessions.hasNewerFormat(n.now) {
-		// Poll, because no event occurs when the node with the newer format stops renewing.
 		return n.now.Add(n.config.TTL)
 	}
 
+	// A holder that uses this node's format either restores the record at once, or stops its child within a
+	// TTL. So the record can be replaced once it has been unchanged for the longest TTL.
 	notBefore = max(notBefore, id.changedAt.Add(n.sessions.longestTTL()))
 	return n.writeID(id, writeAt(n.contender().turnFor(id, notBefore), n.holding().vacated(id)))
 }
@@ -202,9 +203,8 @@ func (n *Node) reportWait(id *idState) {
 	id.noteWaitReported()
 }
 
-// amendHistory corrects the id's history after this node has lost a lease, since only this node knows when
-// and why its child stopped. It waits until the record has been unchanged for conditionDelay, so that the
-// write does not delay the next holder.
+// amendHistory corrects the history entry for a lease that this node has lost. The node that took the id
+// could only guess when and why this node's child stopped.
 func (n *Node) amendHistory(id *idState) Instant {
 	amended, isDue := id.amendedHistory()
 	if !isDue {
@@ -212,6 +212,9 @@ func (n *Node) amendHistory(id *idState) Instant {
 	}
 	value := id.idValue
 	value.History = amended
+
+	// Wait until the record has been unchanged for conditionDelay, so that this write does not conflict with
+	// the next holder's writes and delay them.
 	next, _ := n.write(&id.stored, id.changedAt.Add(conditionDelay), Record{id: value})
 	return next
 }

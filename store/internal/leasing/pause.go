@@ -20,9 +20,9 @@ type pause struct {
 
 func (p *pause) extend(until Instant) { p.until = max(p.until, until) }
 
-// beginRollCall starts a roll call, and discards the answers to any earlier roll call. Call it when a report
-// of the watch shows that the server may have lost writes, before applying the report's records. Applying
-// them can remove sessions that the roll call must wait for.
+// beginRollCall starts a roll call, and discards the answers to any earlier roll call. It is called when the
+// watch reports records which show that the server may have lost writes. Call it before applying those
+// records, which can remove sessions that the roll call must wait for.
 func (p *pause) beginRollCall(sessions *sessionTable, now Instant) {
 	call := &rollCall{renewals: map[string]int{}, answered: map[string]bool{p.ownKey: true}}
 	if p.rollCall != nil {
@@ -33,24 +33,24 @@ func (p *pause) beginRollCall(sessions *sessionTable, now Instant) {
 }
 
 // awaitAnswers sets the deadline of the roll call that beginRollCall started. Call it after applying the
-// records of the watch report that caused the roll call. Those records can add sessions, which must answer
-// too. If an added session has a longer TTL, the deadline must be later.
+// records that caused the roll call, because those records can add sessions. The added sessions must answer
+// too, and the deadline must cover their TTLs.
 func (p *pause) awaitAnswers(sessions *sessionTable, now Instant) {
 	call := p.rollCall
 	call.awaitAll(sessions)
 
-	// Do not count the renewals in the records that were just applied. They may be from before the loss.
+	// Do not count the renewals in the records that were just applied. They may have been sent before the
+	// server lost the writes.
 	clear(call.renewals)
 	call.until = max(call.until, now.Add(sessions.longestTTL()))
 	p.extend(call.until)
 }
 
-// observe updates the roll call state when the watch reports a change of session s. The argument before is
-// the session's previous value. If another node announces a new roll call in s, observe records the time.
+// observe updates the roll call state when the watch reports that the value of session s has changed from
+// before to its current value.
 //
-// While this node runs its own roll call, observe also checks whether s has answered. An answer contains the
-// highest fencing token that the answering node knows, and observe returns that token. It returns zero if s
-// contains no answer, or if this node is not running a roll call.
+// If this node is running a roll call and s contains an answer, observe returns that answer, which is the
+// highest token that the answering node knows. Otherwise it returns zero.
 func (p *pause) observe(s *session, before sessionValue, isOwn bool, now Instant) (token uint64) {
 	if !isOwn && s.RollCall.Until != 0 && s.RollCall.Until != before.RollCall.Until {
 		p.rollCallSeenAt = now
@@ -83,19 +83,20 @@ func (p *pause) announcedRollCall(clock clock) rollCallValue {
 	return value
 }
 
-// isRollCallActive reports whether this node should include an answer to a roll call in its renewals. It
-// should while it runs a roll call itself, and while any live session announces a roll call. Resting nodes
-// run roll calls without announcing them. So in a crowd, this node also keeps answering for crowd.answerTime
-// after the start of the last roll call that it knows of.
+// isRollCallActive reports whether any node, including this one, may be running a roll call. If so, this node
+// includes an answer in its renewals.
 func (p *pause) isRollCallActive(sessions *sessionTable, now Instant) bool {
+	// Resting nodes do not announce their roll calls. But a loss of writes makes every node begin a roll
+	// call, some later than others. So after any known roll call begins, assume for crowd.answerTime that a
+	// resting node is running one too.
 	restingMayCall := p.rollCallSeenAt != 0 && now.Sub(p.rollCallSeenAt) < sessions.crowd.answerTime()
 	return sessions.census.rollCalls > 0 || p.rollCall != nil || restingMayCall
 }
 
 // answerInterval returns the renewal interval during a roll call, for a node that is not resting.
 func (p *pause) answerInterval(self *session, renewedAt Instant, clock clock) time.Duration {
-	// "highlander status" reads the progress of this node's roll call from the stored session. If the stored
-	// value is out of date, renew soon to update it.
+	// "highlander status" reads the progress of this node's roll call from the session's record. If the roll
+	// call has progressed since the last renewal, renew soon to update the record.
 	if self.RollCall != p.announcedRollCall(clock) {
 		return firstAnswerInterval
 	}

@@ -19,13 +19,13 @@ type Ready struct {
 	Lost      []Loss    // leases whose child must stop
 	LeasesEnd Instant   // when the leases expire, except for those with an expiry time of their own
 	Granted   []Lease   // new leases
-	Moved     []ClaimID // leases whose holder is asked to release them
+	Moved     []ClaimID // leases that this node is asked to release because of a move
 	Released  []ClaimID // claims whose release is confirmed: the id's record no longer shows the lease
 	Messages  []Message
 	Completed []Completion // results of Save and Load
 
-	// Renewed is true if the watch has confirmed a renewal of this node's session. While this node rests,
-	// another node's renewal also sets it.
+	// Renewed is true if a renewal has shown that the server accepts writes. Normally that is a confirmed
+	// renewal of this node's session. A resting node rarely renews, so it also counts other nodes' renewals.
 	Renewed bool
 
 	Expired    []Expiry // sessions of other nodes that this node has ended
@@ -33,8 +33,8 @@ type Ready struct {
 	Resumed    bool // this node's roll call has ended
 	Unreadable []Unreadable
 
-	// PeersChanged tells the driver to call TakePeerChanges, because the set of peers may have changed. It is
-	// also true when this node has begun a session.
+	// PeersChanged tells the driver to call TakePeerChanges, because the set of peers may have changed. The
+	// driver ignores it until this node has joined, so it is also set whenever this node begins a session.
 	PeersChanged bool
 
 	// WatchTimedOut, if not zero, is the timeout that the watch has exceeded. The driver must restart the
@@ -59,7 +59,7 @@ type Lease struct {
 // Loss reports that a lease is lost, so its child must stop.
 type Loss struct {
 	Claim    ClaimID
-	End      Instant // the child must have stopped by this time; after it, the id's next child can start
+	End      Instant // when the child must have stopped, because the id's next child may then start
 	Conflict bool    // another node has taken the id or expired this node's session
 }
 

@@ -14,7 +14,7 @@ type session struct {
 	seenRenewed     bool // the record has changed since this node's first snapshot
 	endedBeforeSync bool // the session had already ended in this node's first snapshot
 
-	// The next five fields are derived from the records of the ids: see idState.link.
+	// The fields from namedBy to namedAt are derived from the records of the ids: see idState.apply.
 	namedBy    map[*idState]struct{} // the ids whose record names this session as holder or heir
 	held       int                   // the number of ids that this session holds
 	spreadHeld int                   // how many of those ids have spreading enabled
@@ -51,9 +51,9 @@ func (s *session) isLive() bool { return s.revision != "" && !s.Ended }
 // isNamed reports whether any id's record names the session as holder or heir.
 func (s *session) isNamed() bool { return len(s.namedBy) > 0 }
 
-// isUrgent reports whether every call of Ready must check the session. In a crowd, the other sessions are
-// checked only occasionally. A session is urgent if it is a holder or heir, if its record is missing, or if
-// it is defunct (proved dead or replaced) but not yet marked as ended.
+// isUrgent reports whether every call of Ready must check the session, even in a crowd, where most sessions
+// are checked only occasionally. A session is urgent if it is a holder or heir, if its record is missing, or
+// if it is defunct but not yet marked as ended.
 func (s *session) isUrgent() bool { return s.isNamed() || s.revision == "" || (s.defunct && !s.Ended) }
 
 // endedAt returns when the watch reported the last change of an ended session. It returns zero if s is nil or
@@ -81,11 +81,11 @@ func (s *session) member() highlander.Member {
 	return highlander.Member{Node: s.Node, Since: s.Since, Release: s.Release}
 }
 
-// lastRenewal returns when a session was last renewed, by its owner's wall clock. Beat is normally that time
-// in Unix milliseconds. In release 0.1, Beat is instead a counter that grows by one every TTL/4. A counter is
-// recognized by its small value. Format cannot be used for this, because release 0.1 drops Format when it
-// expires another node's session.
+// lastRenewal returns when a session was last renewed, by its owner's wall clock.
 func (s *session) lastRenewal() time.Time {
+	// s.Beat is normally the time of the renewal in Unix milliseconds. Highlander 0.1 instead stores a
+	// counter that grows by one every TTL/4. Recognize a counter by its small value. s.Format cannot tell the
+	// two apart, because Highlander 0.1 drops that field when it expires a newer node's session.
 	const maxCount = 1e10
 	if s.Beat < maxCount {
 		return s.Since.Add(time.Duration(max(s.Beat, 1)-1) * MaxRenewInterval(ttlOf(s.sessionValue)))
@@ -133,8 +133,8 @@ func (s *session) noteHolding(now Instant) {
 	}
 }
 
-// noteNamed records the time at which the session becomes a holder or heir. Like noteHolding, it must be
-// called before idState.link. It does nothing if s is nil.
+// noteNamed sets namedAt if the session is about to become a holder or heir after being neither. Call it
+// before idState.link adds the id to s.namedBy. It does nothing if s is nil.
 func (s *session) noteNamed(now Instant) {
 	if s != nil && !s.isNamed() {
 		s.namedAt = now

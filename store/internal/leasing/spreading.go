@@ -13,8 +13,8 @@ const (
 	// changing.
 	roundInterval = 250 * time.Millisecond
 
-	// roundDelay is how long a round waits after a record has changed, so that the round does not delay the
-	// hand-over that caused the change.
+	// roundDelay is how long a round waits after a record has changed. The change often means that an id is
+	// passing to its next holder. A round is slow, and would delay the new lease if it ran at once.
 	roundDelay = 100 * time.Millisecond
 )
 
@@ -71,11 +71,11 @@ func concernsSpread(before, after idValue) bool {
 	if !before.HolderRank.IsSpread() && !after.HolderRank.IsSpread() {
 		return false
 	}
+
+	// Leave three fields out of the comparison. A round does not use Failures or Message. The field Since
+	// changes only together with the token or the holder, and == is unreliable for times.
 	before.Failures = after.Failures
 	before.Message = after.Message
-
-	// Ignore the field Since too. It changes only with the token or the holder, and == is unreliable for
-	// times.
 	before.Since = after.Since
 	return before != after
 }
@@ -92,8 +92,8 @@ func (s *spreading) dueAt() Instant {
 	}
 }
 
-// run runs one round of spreading. It returns a bid for each id of which this node should become the heir. It
-// also returns when to run another round even if nothing changes.
+// run runs one round of spreading. It returns the ids of which this node should become the heir, each as a
+// [bid]. It also returns when to run another round even if nothing changes.
 func (s *spreading) run(own contender, ids idTable) (_ []bid, retryAt Instant) {
 	r := newRound(own, func(c placement.Candidate[Instant]) Instant {
 		return c.SharesAt(s.nodesChangedAt, s.flaps.count(ids))

@@ -5,10 +5,11 @@ import (
 	"time"
 )
 
-// ttlOf returns the true TTL of a session, capped at MaxTTL. It returns zero if the TTL is missing or below
-// MinTTL. The true TTL is in Crowd.TTL if that is set, because a resting node stores a longer time in
-// sessionValue.TTL for older releases to read.
+// ttlOf returns the TTL of a session, capped at MaxTTL. It returns zero if the TTL is missing or below
+// MinTTL.
 func ttlOf(value sessionValue) time.Duration {
+	// Prefer Crowd.TTL. A resting node inflates value.TTL, so that older versions of Highlander, which do not
+	// know about rests, do not report the node as silent.
 	ttl := cmp.Or(value.Crowd.TTL, value.TTL)
 	if ttl < MinTTL.Milliseconds() {
 		return 0
@@ -47,11 +48,11 @@ func (t *ttlTracker) noteChange(before, after sessionValue, now Instant) {
 	}
 
 	// If the record has disappeared or shows a shorter TTL, the session's leases may still last for the old
-	// TTL, so remember the old TTL for that long. An ended session has no leases, but its node may be about
-	// to begin a new session. In that case, remember the old TTL only for the length of this node's own TTL,
-	// which is shorter.
+	// TTL. So keep counting the old TTL for that long.
 	until := now.Add(ttl)
 	if after.Ended {
+		// An ended session has no leases, but its node may be about to begin a new session with the same TTL.
+		// Keep counting the old TTL only long enough to bridge that gap.
 		until = now.Add(t.own)
 	}
 	t.lingering[ttl] = max(t.lingering[ttl], until)

@@ -12,7 +12,7 @@ type watch struct {
 	process string        // identifies this process to store.DeathProver; from Changes.Process
 
 	syncedAt    Instant // when the latest snapshot arrived
-	startedAt   Instant // the later of syncedAt and the last restart after a timeout
+	startedAt   Instant // when the latest snapshot arrived or the watch last timed out, whichever is later
 	lastEventAt Instant
 	timeout     time.Duration // how long the watch may take to confirm a renewal; at most the TTL
 }
@@ -36,9 +36,9 @@ func (w *watch) noteEvent(now Instant, timeout time.Duration) {
 // that they do not overload a slow server by restarting their watches (rule Patience).
 func (w *watch) useMaxTimeout() { w.timeout = w.ttl }
 
-// check tests whether the watch has timed out. It returns when to check again, and the timeout that was
-// exceeded, or zero if none was. awaitingSince is when this node began to wait for a renewal to be confirmed,
-// or Never if it is not waiting.
+// check tests whether the watch has timed out, and returns when to check again. If the watch has timed out,
+// check also returns the length of the timeout. awaitingSince is when this node began to wait for a renewal
+// to be confirmed, or Never if it is not waiting.
 func (w *watch) check(awaitingSince, now Instant) (next Instant, exceeded time.Duration) {
 	timeout := max(w.timeout, idleWatchTimeout(w.ttl))
 	deadline := w.lastEventAt.Add(timeout)
