@@ -30,8 +30,9 @@ func (c clock) toCluster(local time.Duration) int64 { return c.offset + int64(lo
 
 func (c clock) toLocal(clusterTime int64) time.Duration { return time.Duration(clusterTime - c.offset) }
 
-// display converts a local time to a time.Time for logs and `highlander status`. It truncates to seconds,
-// because catchUp keeps raising the offset slightly, and the same event should always show the same time.
+// display converts a local time to a time.Time for logs and `highlander status`. catchUp keeps raising the
+// offset slightly, so the same event would show a slightly later time on each call. Truncating to seconds hides
+// that drift.
 func (c clock) display(local time.Duration) time.Time {
 	return time.Unix(0, c.toCluster(local)).Truncate(time.Second)
 }

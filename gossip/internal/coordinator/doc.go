@@ -28,6 +28,7 @@
 //	group      a coordinator and its followers; each side of a netsplit is a group until the sides meet
 //	host       the nodes that share a range of ports on one machine, called siblings; or else a single node
 //	record     the replicated state of an id: its last lease, its history, and the checkpoint that holders save
+//	upload     the transfer of all checkpoints of a node to the other end of a new stream
 //	folder     a node's optional state folder, which stores the records on disk
 //	round      the background work that a Node does about every 100 ms
 //	contact    any sign of life from a peer: a ping, an answer, a greeting or a message

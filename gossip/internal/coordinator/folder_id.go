@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// FolderIDs identifies a state folder by its most recent IDs, newest first and separated by spaces. A folder
-// gets a new ID at each start of its node, so that a copied folder can be told apart from its original. Other
-// nodes remember the ID that they saw last, and recognize the folder as long as that ID is among its
-// FolderIDs (rule Folder id).
+// FolderIDs identifies a state folder by its most recent IDs, newest first and separated by spaces. With one
+// fixed ID, a copy of a folder would be mistaken for the original. So a folder gets a new ID at each start of
+// its node. Other nodes remember the ID that they saw last, and recognize the folder as long as that ID is among
+// its FolderIDs (rule Folder id).
 type FolderIDs string
 
-// maxFolderIDs is how many IDs a folder remembers. If node A restarts this many times while node B is down, B
-// no longer recognizes A's folder. B may then wait for that folder in vain until FolderWait has passed.
+// maxFolderIDs is how many IDs a folder remembers. If node A restarts this many times while node B is down, A's
+// folder forgets the ID that B knows. When B starts again, it may wait for that ID until FolderWait has passed.
 const maxFolderIDs = 8
 
 // With returns f with id as the newest ID. It drops the oldest ID if there are more than maxFolderIDs.
@@ -30,8 +30,8 @@ func (f FolderIDs) Current() string {
 
 // Has reports whether id is the folder's current ID or one of its earlier IDs.
 func (f FolderIDs) Has(id string) bool {
-	// Every Ready compares all pairs of folders, so rule out most IDs first with strings.Contains, which does
-	// not allocate.
+	// Each call of Node.Ready may call Has for every pair of folders, and strings.Fields allocates. So rule out
+	// most IDs first with strings.Contains.
 	return strings.Contains(string(f), id) && slices.Contains(strings.Fields(string(f)), id)
 }
 
@@ -48,9 +48,9 @@ type FolderRef struct {
 	Addr   string `json:",omitempty"`
 	HostID string `json:",omitempty"`
 
-	// ListedAt is set only while a restarted cluster waits for this folder. The cluster waits because other
-	// folders list this folder in NodeState.Others. ListedAt is the cluster time of the last write to any of
-	// those folders. If that time is too old, their lists are outdated, and the cluster stops waiting.
+	// ListedAt is the cluster time of the last write to any state folder that lists this folder in
+	// NodeState.Others. resumption.missing uses it to ignore outdated lists. It is set only while a restarted
+	// cluster waits for this folder.
 	ListedAt int64 `json:"-"`
 }
 

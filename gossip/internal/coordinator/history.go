@@ -15,8 +15,8 @@ type history struct {
 	reconciledUpTo uint64 // reconcilePage has handled the table's changes up to this sequence number
 
 	// restoredUpTo is the cluster time of the last write to the state folder before this node started, or
-	// math.MinInt64 if there is no folder. If the folder shows a lease as running and its holder is unknown,
-	// guessEnd assumes that the lease ended at this time.
+	// math.MinInt64 if there is no folder. guessEnd uses it as the end time of a lease that was restored from
+	// the folder.
 	restoredUpTo int64
 }
 
@@ -56,8 +56,8 @@ func releaseRecord(node string, c Claim, clk clock) Record {
 // noteConflict records the end of the loser's lease, after two nodes were found to hold the same id.
 func (h *history) noteConflict(loser, winner *claim, clk clock) {
 	end := End{Node: loser.peer.Name, Won: loser.Won, Time: clk.cluster(), Reason: highlander.ReasonDied}
-	// Record an overlap only if both nodes are in a group. A node without a group was frozen, so its child
-	// did not run at the same time as the other child.
+	// A holder that is in no group has stalled, for example because its machine was paused. Its child is assumed
+	// to have been paused too. So record that both children ran at once only if both holders are in a group.
 	if loser.peer.group != "" && winner.peer.group != "" {
 		end.OverlapSince = max(loser.Won, winner.Won)
 	}
@@ -76,9 +76,9 @@ func (h *history) reconcile(id string, holder *claim, m *members, clk clock) {
 	}
 }
 
-// reconcilePage calls reconcile for the next page of records that this coordinator has not checked yet. An id
-// that no node claims any more is not on the list, so this scan is needed to record the end of its last
-// lease.
+// reconcilePage calls reconcile for the next page of records that this coordinator has not checked yet.
+// Node.decide reconciles only the ids on the list. This scan also finds the ids that no node claims any more,
+// and records the ends of their last leases.
 func (h *history) reconcilePage(l *list, m *members, clk clock) {
 	changes, _ := h.table.page(h.reconciledUpTo)
 	for _, c := range changes {
@@ -98,8 +98,9 @@ func (h *history) guessEnd(last LastLease, p *peer, clk clock) End {
 	at := clk.cluster()
 	switch {
 	case p == nil && last.Stamp <= h.restoredUpTo:
-		// The lease was restored from the state folder, so date its end at the folder's last write. A later
-		// time would override the end that other nodes may have recorded while this node was down.
+		// The lease was restored from the state folder, so date its end at the folder's last write. Other nodes
+		// may have guessed a more accurate end while this node was down. The later of two guesses wins, so using
+		// the current time would override their guess.
 		at = h.restoredUpTo
 	case p != nil && p.presence == gone:
 		at = clk.toCluster(cmp.Or(p.contact.lastMessageAt, p.since))
@@ -114,7 +115,10 @@ func (h *history) guessEnd(last LastLease, p *peer, clk clock) End {
 }
 
 // forget discards the last lease and the history of a free id. It sets Record.ForgottenAt, so that merging an
-// older copy of the record cannot bring them back. The caller must reconcile the record first.
+// older copy of the record cannot bring them back.
+//
+// Call history.reconcile for the id first, so that the last lease has an End. An id that has no End and was
+// never forgotten counts as unknown.
 func (h *history) forget(id string, clk clock) error {
 	r := h.table.get(id)
 	if len(r.Ends) == 0 && r.ForgottenAt == 0 {
@@ -136,12 +140,12 @@ func (h *history) ends(id string, holder *claim) (ends []highlander.LeaseEnd) {
 	return ends
 }
 
-// vacancyFor returns what is known about the previous lease of a free id. next is the claim that is first in
-// line for the id. The caller must reconcile the id's record first.
+// vacancyFor returns what is known about the previous lease of the free id that the given claim waits for. Call
+// history.reconcile for the id first, so that the record contains the end of that lease.
 func (h *history) vacancyFor(next *claim, m *members, clk clock) vacancy {
 	r := h.table.get(next.ID)
-	// The previous lease may be missing from the record, and its time to stop is then unknown. So allow the
-	// previous child at least the time to stop that the new claim states.
+	// The record may lack the previous lease if the other side of a netsplit granted it, so r.Last.StopWithin may
+	// be too short. The waiting claim is for the same child, so allow at least its StopWithin.
 	v := vacancy{record: r, since: longAgo, stopWithin: max(r.Last.StopWithin, next.StopWithin)}
 	if len(r.Ends) == 0 {
 		return v

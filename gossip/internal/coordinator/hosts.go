@@ -117,9 +117,9 @@ func groupByHost(peers []*peer) []siblings {
 	return hosts
 }
 
-// reachedAt returns when this node last reached the host: the latest time at which it sent a ping or check
-// that some node of the host has answered. An accepted connection does not count as an answer, because a
-// proxy accepts connections even during a netsplit (rule Reach).
+// reachedAt returns when this node sent the newest ping or check that some node of the host has answered. It is
+// not enough that a check could connect: a proxy in front of the host may accept connections while the host is
+// unreachable (rule Reach).
 func (s siblings) reachedAt() time.Duration {
 	at := longAgo
 	for _, p := range s {

@@ -58,7 +58,7 @@ type Claim struct {
 
 	// Added in release 0.3.
 	Pinned bool // the holder has called Node.Pin, so the rebalancer must not move the lease
-	Placed bool // this Move comes from the rebalancer, so the holder ignores it if the lease is pinned
+	Placed bool // set with Move if the rebalancer asks; the holder of a pinned lease ignores such a move
 
 	// Added in release 0.4.
 	StopWithin time.Duration // how long the child may take to stop; see highlander.AcquireOptions
@@ -87,15 +87,14 @@ type Message struct {
 	// has received the claims of all nodes.
 	Group string
 
-	// Added in release 0.2. A node of release 0.1 ignores these fields. Such a node also takes every Claim from
-	// the coordinator for a decision, so new kinds of data need their own fields and must not be sent in
-	// Claims.
-	Extended   bool      // the sender runs release 0.2 or later; unset in heartbeats, where it is not read
+	// Added in release 0.2. A node of release 0.1 ignores these fields. Do not send new kinds of data in Claims,
+	// because such a node treats every Claim from the coordinator as a decision.
+	Extended   bool      // the sender runs release 0.2 or later; read only with a Hello and its answer
 	Records    []Record  // in both directions: records for the receiver to merge into its table
 	Conditions []Claim   // to the coordinator: updates of claims; only Number, Condition and Pinned are set
-	Uploaded   bool      // the sender has sent all checkpoints that the receiver needs
+	Uploaded   bool      // the sender's upload of checkpoints is complete, or no upload is needed
 	Requests   []Request // to the coordinator
-	Confirm    []uint64  // the numbers of saves that the follower must store or, in its reply, has stored
+	Confirm    []uint64  // from the coordinator: the numbers of saves to store; from a follower: those stored
 	Replies    []Reply   // from the coordinator
 	Notes      []Note    // from the coordinator
 
@@ -106,33 +105,34 @@ type Message struct {
 	JobRequests []Request // to the coordinator
 
 	// Added in release 0.4. After a restart of all nodes, loads and saves wait for the state folders that may
-	// contain newer checkpoints. Awaited lists the folders that the sender is waiting for. If the sender's
-	// folder belongs to the node that stopped last, StoppedLastAt is the cluster time of that node's last
-	// write, and otherwise it is zero. Both fields are sent with Uploaded.
+	// contain newer checkpoints (see resumption). Awaited lists the folders that the sender is waiting for.
+	// StoppedLastAt is set if the sender's folder lists no other folders, which means that its previous node was
+	// the last to stop. The value is the cluster time of that node's last write. Both fields are sent with
+	// Uploaded.
 	Awaited       []FolderRef
 	StoppedLastAt int64
 	Resumed       bool  // the wait for state folders is over, and the sender's cluster serves loads and saves
-	Hint          *Hint // a follower's text for `highlander status`; sent with each Hello, and when it changes
+	Hint          *Hint // from a follower, with each Hello and whenever its hint changes
 
-	// Added in release 0.5. Synced says when the sender's state folder was last up to date before the sender
-	// started. It is sent with Uploaded.
+	// Added in release 0.5. Synced is the SyncMark that the sender found in its state folder when it started. It
+	// is sent with Uploaded.
 	Synced *SyncMark
 
-	// Added in release 0.6, and sent only if a quorum is configured. Contacts says when other nodes were last
-	// heard from. A follower sends it with each Hello. The coordinator sends it with Group, and periodically.
+	// Added in release 0.6, and sent only if a quorum is configured. A follower sends Contacts with each Hello.
+	// The coordinator sends Contacts periodically, and in each message that sets Group.
 	Contacts *Contacts
 	Ended    []string // from the coordinator: the nodes whose processes are proved to have ended
 }
 
-// Contacts reports when the sender was last in contact with other nodes. A node that is cut off keeps its
-// leases for a limited time after its last contact. The coordinator uses these reports to compute when that
-// time is over.
+// Contacts says when the sender last heard from other nodes. With a quorum, a node that is cut off keeps its
+// leases only for a limited time after its last contact with any node of this side. The coordinator combines the
+// Contacts of its followers to compute when those leases lapse.
 type Contacts struct {
 	Nodes []Contact
 
-	// CompleteSince is the cluster time since which the sender's side has known of every node that could still
-	// reach a quorum. Before that time, an unknown node may have held leases. The value is zero if the sender
-	// cannot rule out such a node yet.
+	// Nodes that the sender's side has never heard of may hold leases on the other side of a netsplit.
+	// CompleteSince is the cluster time since which no such node can have reached a quorum and extended its
+	// leases. It is zero while the sender cannot rule that out.
 	CompleteSince int64
 }
 
@@ -163,9 +163,11 @@ type Hello struct {
 	Group string
 }
 
-// Hint carries highlander.Member.Hint, a text that a node publishes about itself for `highlander status`.
-// Only the coordinator stores the hints of other nodes. Hint is a struct because gob would not transmit a
-// pointer to an empty string.
+// Hint carries highlander.Member.Hint, a text that a node publishes about itself for `highlander status`. Only
+// the coordinator stores the hints of other nodes.
+//
+// Message.Hint cannot be a *string: gob decodes a pointer to an empty string as nil, so a node could not clear
+// its hint.
 type Hint struct{ Text string }
 
 // Note is a short text that the coordinator forwards to the holder of a lease. Users send such texts through

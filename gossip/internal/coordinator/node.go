@@ -6,9 +6,9 @@ const (
 	// TickEvery is the longest time that the driver may let pass between two calls of Advance and Ready.
 	TickEvery = 100 * time.Millisecond
 
-	// PeerTimeout is how long this node waits for a peer to answer a check before it times the peer out. The
-	// wait is only a quarter as long if memberlist does not report the peer alive (rule Time-out).
-	// A slow peer, whose machine still accepts connections, is given its patience instead.
+	// PeerTimeout is how long this node waits for a peer to answer a check before it times the peer out
+	// (rule Time-out). It applies while memberlist reports the peer alive. Otherwise the node waits only a
+	// quarter as long. If the peer is slow, the node waits for Peer.Patience instead.
 	PeerTimeout = 4 * time.Second
 
 	// maxRoundDelay is how long a busy node may postpone a round of background work: see Node.round.

@@ -82,9 +82,10 @@ func (n *Node) resubmitAll() {
 	}
 }
 
-// resaveCheckpoints saves a lease's latest checkpoints again under the lease's new token. A lease gets a new
-// token when a netsplit heals, and a holder on the other side may have saved its own checkpoint for the id. The
-// checkpoint with the higher token wins, so saving again replaces the other holder's data (rule Save again).
+// resaveCheckpoints saves a lease's latest checkpoints again after the lease has received a new token, as it
+// does when a netsplit heals. During the split, a holder on the other side may have saved a checkpoint for the
+// same id. The checkpoint with the higher token wins, and the new token is the highest. So saving again replaces
+// the other holder's data (rule Save again).
 func (n *Node) resaveCheckpoints(number uint64) {
 	requests := n.requests.of(number)
 	if requests == nil {
@@ -93,9 +94,9 @@ func (n *Node) resaveCheckpoints(number uint64) {
 	requests.saveAgain(number)
 	n.resubmit(requests)
 
-	// A coordinator of release 0.2 cannot serve a request to save the checkpoint of a scheduled job, but it
-	// does accept records. Put the checkpoint into this node's table, so that background replication sends it
-	// to that coordinator.
+	// A coordinator of release 0.2 does not understand Message.JobRequests, but it does merge the records that
+	// it receives. So put the checkpoint in hooks.JobSlot into this node's table, from where background
+	// replication sends it to the coordinator.
 	isReplicaOnly := n.upstream.acceptsRecords() && !n.upstream.servesJobs
 	if own := requests.latest[hooks.JobSlot]; own.seq != 0 && isReplicaOnly {
 		c := n.claims.get(number)

@@ -122,9 +122,9 @@ func (n *Node) mayGrant(c *claim) bool {
 	return !n.areGrantsBlocked() && n.clock.now >= n.stoppedBy(c)
 }
 
-// stoppedBy returns the earliest safe time to grant the free id that the claim c waits for. By that time, a
-// holder on the other side of a netsplit must have stopped its child. If no quorum is configured, such a holder
-// never stops its child, so waiting is pointless and the result is longAgo.
+// stoppedBy returns the earliest safe time to grant the free id that the claim c waits for. With a quorum, a
+// holder on the other side of a netsplit loses its lease, and has stopped its child by that time. Without a
+// quorum, such a holder keeps its child running. Waiting would not help, so the result is longAgo.
 func (n *Node) stoppedBy(c *claim) time.Duration {
 	if !n.quorum.isRequired() {
 		return longAgo
@@ -160,10 +160,11 @@ func (n *Node) rebalance() {
 	}
 }
 
-// AskToMove asks the holder of id to release the lease that began at the cluster time wonAt. If the id now has
-// a different lease, AskToMove does nothing, so the call can safely be retried. The id goes to the node named
-// toNode or, if toNode is empty, to the node that is next in line. The result explains why the lease cannot
-// move, and is empty on success. Call AskToMove only on the coordinator.
+// AskToMove asks the holder of id to release the lease that began at the cluster time wonAt. The id goes to the
+// node named toNode or, if toNode is empty, to the node that is next in line. If the lease cannot move,
+// AskToMove returns the reason, and otherwise "". Call it only on the coordinator.
+//
+// If the id now has a different lease, AskToMove does nothing, so the call can safely be retried.
 func (n *Node) AskToMove(id string, wonAt int64, toNode string) (refused string) {
 	e := n.list.entry(id)
 	holder := e.holder()
@@ -194,14 +195,13 @@ func (n *Node) SendNote(id, text string, nonce uint32) error {
 		return highlander.ErrNotHeld
 	}
 
-	// A holder on another node may be slow and have no stream. The note is then dropped.
 	note := Note{Claim: holder.Number, Text: text, Nonce: nonce}
 	switch p := holder.peer; {
 	case p == n.members.self:
 		n.ready.Notes = append(n.ready.Notes, note)
 	case p.follower.generation != extended:
 		return fmt.Errorf("%w: the holder %s runs a release without messages", errors.ErrUnsupported, p.Name)
-	case p.follower.isConnected():
+	case p.follower.isConnected(): // a slow holder may have no stream; the note is then dropped
 		n.send(p.follower.stream, Message{Notes: []Note{note}})
 	}
 	return nil

@@ -7,8 +7,8 @@ import (
 	"highlander"
 )
 
-// This file answers the driver's queries. The methods from SideWait to the end of the file tell the user why a
-// grant or a request is delayed. The protocol's decisions do not depend on them.
+// This file answers the driver's queries. The methods from SideWait to the end of the file explain why a grant
+// or a request is delayed. They do not affect the protocol's decisions.
 
 // Coordinator returns the node that this node considers the coordinator: the oldest node that is not gone.
 func (n *Node) Coordinator() Peer { return n.members.coordinator.Peer }
@@ -16,8 +16,9 @@ func (n *Node) Coordinator() Peer { return n.members.coordinator.Peer }
 // Upstream returns the stream to the coordinator, or zero if there is none.
 func (n *Node) Upstream() Stream { return n.upstream.stream }
 
-// Members returns the nodes that are present, including this node. A node that is known only from the
-// messages of other nodes is left out, unless a check has found it to be slow.
+// Members returns the nodes that are present, including this node. A node that is known only from the messages
+// of other nodes may no longer exist, and is left out. It is included if it is slow, because its machine has
+// then accepted a connection.
 func (n *Node) Members() []Peer { return n.members.present() }
 
 // HasStreamWith reports whether a stream with the named node is open, and that node has sent a message on it.
@@ -45,13 +46,13 @@ func (n *Node) Hints() map[string]string {
 // last few seconds.
 func (n *Node) IsStarved() bool { return n.detector.isStarved(n.clock.now) }
 
-// PatienceWith returns how long this node waits for q when q is slow. That is the patience that q has
-// announced. If q has announced none, the result is this node's own patience, because q is most likely an
-// earlier release of the same program.
+// PatienceWith returns how long this node waits for q when q is slow. Normally that is q.Patience, but earlier
+// releases do not send that field. This node then uses its own patience, because q most likely runs the same
+// program with the same settings.
 func (n *Node) PatienceWith(q Peer) time.Duration { return n.detector.patienceWith(q) }
 
-// SlowPeers returns the names of the nodes that are slow, or were recently slow. A node that has recovered
-// stays in the result for the duration that PatienceWith returns for it.
+// SlowPeers returns the names of the nodes that are slow, or were recently slow. After a node recovers, it stays
+// in the result for the length of its patience.
 func (n *Node) SlowPeers() (names []string) {
 	for _, p := range n.members.peers {
 		if n.detector.wasSlow(p, n.clock.now) {
@@ -61,20 +62,20 @@ func (n *Node) SlowPeers() (names []string) {
 	return names
 }
 
-// StreamGrace returns how much longer than usual the driver should let a stream stay silent before closing it.
-// The result is zero unless this node is starved or the other end has recently been slow. A starved or slow
-// node would take very long to open a new stream, so it is better to keep the old stream.
+// StreamGrace returns the extra time that the driver should wait before it closes the silent stream s. The
+// result is zero unless this node is starved or the other end has recently been slow. In those cases, opening a
+// new stream would take very long, so it is better to keep the old stream.
 func (n *Node) StreamGrace(s Stream) time.Duration {
 	return n.detector.streamGrace(n.peerOn(s), n.clock.now)
 }
 
-// LeasesLapseAt returns when this node's leases lapse unless a quorum answers it again before then. The
-// result is valid only if the node's quorum is above 1.
+// LeasesLapseAt returns the local time at which this node's leases will lapse. New answers from a quorum of
+// hosts postpone that time. The result is valid only if the node's quorum is above 1.
 func (n *Node) LeasesLapseAt() time.Duration { return n.quorum.until }
 
-// HasCheckpoints reports whether this node has received its coordinator's checkpoints. After that, the
-// checkpoints survive even if all other nodes stop. The result is also true if there is nothing to receive,
-// because this node is the coordinator or the coordinator runs release 0.1, which stores no checkpoints.
+// HasCheckpoints reports whether this node has received its coordinator's checkpoints, so that they are not lost
+// if all other nodes stop. It also returns true if there is nothing to receive: this node is the coordinator, or
+// the coordinator runs release 0.1, which stores no checkpoints.
 func (n *Node) HasCheckpoints() bool {
 	return n.members.isCoordinator() || n.upstream.generation == basic || n.upstream.uploaded
 }
@@ -106,11 +107,11 @@ func (n *Node) Holders(id string) (holders []Holder, ok bool) {
 	return n.list.holders(id, n.clock), true
 }
 
-// PageSize limits how many ids one call of Inspect examines, so that the call does not delay a hand-over.
+// PageSize limits how many ids one call of Inspect examines, so that a long call does not delay grants.
 const PageSize = 1000
 
-// Inspect returns the status of one page of ids, in the order of their last change. after is a cursor: pass
-// zero for the first page, and the previous call's next for each further page. next is zero on the last page.
+// Inspect returns the status of one page of ids, in the order of their last change. Its argument is a cursor,
+// which is zero for the first page. It also returns the cursor for the following page, or zero on the last page.
 // An id that changes between two calls appears again on a later page.
 //
 // ok is true only if this node is the coordinator, its list is complete, and it has processed every change to
@@ -151,7 +152,7 @@ const (
 	NoWait         WaitCause = iota
 	BelowQuorum              // this node reaches fewer hosts than its quorum
 	SmallerSide              // this node has recently lost more hosts than are still present
-	HolderStopping           // a timed-out node may still run the child of a free id; other ids are granted
+	HolderStopping           // some free ids must wait, because their children may still run on a timed-out node
 )
 
 // Wait describes why free ids are not being granted, and until when.
@@ -192,7 +193,8 @@ func (n *Node) Wait() Wait {
 	return Wait{Cause: HolderStopping, Until: n.clock.display(until)}
 }
 
-// SilentPeer is a node that is slow, or that is missing and has not been replaced by a new host.
+// SilentPeer is a node that is slow or missing. A missing node no longer counts once its whole host is gone and
+// new hosts have restored the cluster's size (see absences.unreplaced).
 type SilentPeer struct {
 	Peer
 	Since time.Time
@@ -200,9 +202,9 @@ type SilentPeer struct {
 
 // SilentPeers returns the nodes that do not answer, but whose processes are not known to have ended.
 func (n *Node) SilentPeers() (silent []SilentPeer) {
-	// A node's last contact can be much older than its failure, because two followers rarely talk to each
-	// other while memberlist reports both alive. So report a silence as having begun at most one time-out
-	// before this node noticed it.
+	// Two followers rarely talk to each other while memberlist reports both alive. The last contact with a node
+	// can therefore be long before its failure, and would overstate the silence. So date the silence at most one
+	// time-out before this node noticed it.
 	since := func(contactAt, noticedAt time.Duration) time.Time {
 		return n.clock.display(max(contactAt, noticedAt-n.detector.timeout))
 	}

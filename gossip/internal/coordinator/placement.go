@@ -54,10 +54,11 @@ func (e *entry) isBefore(a, b *claim, clk clock) bool {
 	return order < 0 || order == 0 && compareAge(a, b) < 0
 }
 
-// applyHistory adjusts the placement of the id's claims to the way in which its earlier leases ended. If the
-// id's child has recently failed, the current lease is put on probation (see setProbation). A waiting claim is
-// last in line for a while if the child has failed on an earlier node of the claim's host, or if earlier nodes
-// of that host have died twice while they held the id.
+// applyHistory adjusts the placement of the id's claims according to how the id's earlier leases ended. If the
+// child has recently failed, the current lease is put on probation (see setProbation).
+//
+// A restarted node inherits the failures of the earlier processes on its host. Its claim is last in line for a
+// while if the child failed in such a process, or if two such processes died while they held the id.
 func (e *entry) applyHistory(h *history, clk clock) {
 	if !slices.ContainsFunc(e.claims, func(c *claim) bool { return c.Placement != highlander.Placement{} }) {
 		return
@@ -76,8 +77,9 @@ func (e *entry) applyHistory(h *history, clk clock) {
 // setProbation puts a lease on probation until the given cluster time, or ends its probation if that time has
 // passed.
 //
-// Leases on probation are balanced separately from healthy leases. Otherwise a child that fails on one node
-// after another would cause a healthy id to move each time.
+// Leases on probation are balanced separately from healthy leases. A child that fails everywhere goes from node
+// to node, and adds to the load of each node in turn. If it counted as healthy, the rebalancer would move a
+// healthy id each time to even out the load.
 func (c *claim) setProbation(until int64, clk clock) {
 	if until <= clk.cluster() {
 		until = 0

@@ -32,8 +32,8 @@ type LastLease struct {
 	Stamp int64
 
 	// During a netsplit, the other side can time the holder out and record a guessed End, although the lease
-	// continues. Survived is the Time of that wrong End, or zero if there is none. isOpen ignores a guessed End
-	// unless it is later than Survived.
+	// continues. When the coordinator sees such an End for a lease on its list, it sets Survived to the End's
+	// Time. isOpen then ignores that End. A later End still counts, because the holder may really die later.
 	Survived int64
 
 	StopWithin time.Duration // Claim.StopWithin; zero if a node of release 0.3 or earlier has relayed the record
@@ -150,8 +150,8 @@ func (r Record) changedAt() int64 {
 func (r Record) weight() int { return 1 + len(r.Checkpoint.Data)/256 }
 
 // isUnreleasedBy reports whether the named node may still believe that it holds the id. That is the case if the
-// last lease belongs to the node and has no End, or if any lease of the node has a guessed End. Even an old
-// lease matters, because a frozen holder can wake up after other nodes have taken over its id.
+// last lease belongs to the node and has no End, or if any lease of the node has a guessed End. A guess may be
+// wrong even for an old lease: a stalled holder can wake up after several other nodes have held the id.
 func (r Record) isUnreleasedBy(node string) bool {
 	isGuessed := func(e End) bool { return e.Node == node && e.Guessed }
 	isOfLast := func(e End) bool { return e.isOf(node, r.Last.Won) }

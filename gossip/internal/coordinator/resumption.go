@@ -15,17 +15,18 @@ const FolderWait = 30 * time.Second
 
 // resumption decides when a restarted cluster may resume serving loads and saves.
 //
-// After a restart of all nodes, the first node to start may have an outdated state folder. A save based on its
-// outdated checkpoint would overwrite newer checkpoints, because the new lease has a higher token. So each
-// folder lists the folders of the other members, and Load and Save wait until those folders are back
+// After a restart of all nodes, the first node to start may have an outdated state folder. A holder could load
+// an outdated checkpoint from it, and save a result based on that checkpoint. The new lease has the highest
+// token, so that save would replace the newer checkpoints in the other folders. To prevent this, each folder
+// lists the folders of the other members, and Load and Save wait until those folders are back
 // (rule Folder wait). A folder is back when a node that uses it is present.
 //
-// The wait ends early if the folder of the node that stopped last is back. That folder lists no other folders
-// (rule Last to stop). The wait also ends early if a quorum of up-to-date folders is back
-// (rule Folder quorum).
+// The wait ends early if an awaited folder comes back and lists no other folders. Its node was the last to stop,
+// and so had all checkpoints (rule Last to stop). The wait also ends early if a quorum of up-to-date folders is
+// back (rule Folder quorum).
 type resumption struct {
 	awaited  map[string]awaitedFolder // by folder ID; empty once done is true
-	reported bool                     // tryFinish has already told its caller to report the wait
+	reported bool                     // the user has been told about the wait; see tryFinish
 
 	// done is true once this node has resumed: it has begun to serve loads and saves, or has received the
 	// checkpoints of a node that has resumed. It is never reset.
@@ -55,8 +56,9 @@ func (r *resumption) await(ref FolderRef, now time.Duration) {
 // receive handles what the message m says about its sender's wait for state folders. This node also waits for
 // every folder that the sender waits for.
 //
-// If the sender has already resumed, this node resumes too, but not before the sender has uploaded its
-// checkpoints. The sender could otherwise die with checkpoints that this node still lacks.
+// If the sender has already resumed, its checkpoints are up to date, so this node resumes once the sender has
+// uploaded them. Resuming earlier would be unsafe: if the sender died during the upload, this node could serve
+// outdated checkpoints.
 func (r *resumption) receive(m Message, senderUploaded bool, now time.Duration) {
 	if m.Resumed && senderUploaded {
 		r.finish()
@@ -66,9 +68,9 @@ func (r *resumption) receive(m Message, senderUploaded bool, now time.Duration) 
 	}
 }
 
-// tryFinish ends the wait for state folders if no folder is missing. done is true if the wait is over. report
-// is true the first time that a folder is found missing, and tells the caller to report the wait to the user.
-// Call tryFinish only after all members have uploaded their checkpoints.
+// tryFinish ends the wait for state folders if no folder is missing, and returns whether the wait is over. The
+// second result asks the caller to tell the user about the wait, and is true at most once. Call tryFinish only
+// after all members have uploaded their checkpoints.
 func (r *resumption) tryFinish(m *members, now time.Duration) (done, report bool) {
 	if len(r.missing(m, now)) == 0 {
 		r.finish()
@@ -84,9 +86,9 @@ func (r *resumption) finish() {
 	clear(r.awaited)
 }
 
-// isLate reports whether the sender of m has a state folder that came back too late to be waited for. That is
-// the case if this node has already resumed and the sender has not. Such a folder may contain newer
-// checkpoints than the holders have loaded (rule Late folder).
+// isLate reports whether the sender of m has a state folder that came back after the wait had ended: this node
+// has already resumed, and the sender has not. Holders may by now have loaded older checkpoints than those in
+// the sender's folder (rule Late folder).
 func (r *resumption) isLate(from *peer, m Message) bool {
 	return r.done && from.Folder != "" && !m.Resumed
 }
@@ -119,10 +121,10 @@ func (r *resumption) missing(m *members, now time.Duration) []FolderRef {
 	}
 	staleBefore := syncedAt - staleAfter
 
-	// Each folder contains a list of the other folders to wait for, and ref.ListedAt is the time of the newest
-	// list that names ref. Do not wait for ref if even that list is outdated. A list is outdated in two cases:
-	// it is more than staleAfter older than the newest SyncMark of any present node, or it was written before
-	// the last node of the cluster stopped.
+	// A folder is awaited because another folder lists it. An outdated list may name retired hosts, so drop the
+	// folders that appear only on outdated lists. A list is outdated if the cluster kept running after the list
+	// was written. Either of two facts shows that: a present node has a SyncMark that is more than staleAfter
+	// newer than the list, or the node that stopped last wrote to its folder after the list was written.
 	awaited = slices.DeleteFunc(awaited, func(ref FolderRef) bool { return ref.ListedAt < max(staleBefore, stoppedLastAt) })
 	if hasQuorumOfFolders(m, awaited, staleBefore) {
 		return nil
@@ -131,11 +133,12 @@ func (r *resumption) missing(m *members, now time.Duration) []FolderRef {
 }
 
 // hasQuorumOfFolders reports whether the folders of the present nodes are sure to contain every confirmed save
-// (rule Folder quorum). It requires that a quorum of hosts is back with up-to-date folders, and that the
-// remaining awaited folders are on fewer hosts than a quorum. Each save was stored on a quorum of hosts, so at
-// least one of its copies is then in an up-to-date folder.
+// (rule Folder quorum). It requires that a quorum of hosts is back with up-to-date folders, and that the other
+// awaited folders are on fewer hosts than a quorum. Each save was stored on a quorum of hosts, so those other
+// folders cannot contain all of its copies. At least one copy is therefore in an up-to-date folder.
 //
-// A host can have both an up-to-date folder and another awaited folder. It then appears in both counts.
+// A host with several folders counts as back if any of them is up to date. It also counts as lacking if another
+// of them is awaited and is absent or out of date.
 func hasQuorumOfFolders(m *members, awaited []FolderRef, staleBefore int64) bool {
 	size := m.self.Quorum
 	if size < 2 {
@@ -177,13 +180,14 @@ func (r *resumption) describeMissing(m *members, now time.Duration) (names []str
 // otherFolders returns the value for NodeState.Others: the folders that this node must wait for after its next
 // start, because they may contain a checkpoint that this node lacks (rule Folder list).
 //
-// The folder of a node that has shut down cleanly is left out, because that node has passed its checkpoints
-// on. The folder of a node that has died stays in the result for forgetAfter, because the same cause, such as
-// a power failure, may be about to stop this node too.
+// The folder of a node that has shut down cleanly is left out, because that node has passed its checkpoints on.
+// The folder of a node that has died is listed until members.expire removes the node, after forgetAfter. In a
+// power failure, the nodes die moments apart. If the last of them dropped the others' folders at once, it would
+// wrongly conclude after the restart that its own folder is the newest.
 func (r *resumption) otherFolders(m *members, now time.Duration) []FolderRef {
-	// Start with the awaited folders that belong to no known node. The loop below adds the folders of the
-	// known nodes under their current IDs. Their awaited IDs must be dropped: a folder gets a new ID at each
-	// start and eventually forgets the old IDs, so this node would later wait for an ID that no folder has.
+	// Keep the awaited folders, except those of known nodes, which the loop below adds under their current IDs.
+	// An awaited ID may be one of a folder's older IDs, which the folder eventually forgets. If that ID stayed
+	// on the list, this node would one day wait for an ID that no folder has.
 	folders := withoutFoldersOf(m.peers, r.pending(now))
 	for _, p := range m.peers {
 		if p.left {

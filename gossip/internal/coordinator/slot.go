@@ -39,9 +39,9 @@ func parseRecordID(recordID string) (id string, slot hooks.Slot) {
 func checkpointRecord(id string, slot hooks.Slot, checkpoint Checkpoint) Record {
 	r := Record{ID: recordID(id, slot), Checkpoint: checkpoint}
 	if slot == hooks.JobSlot {
-		// Keep nodes of release 0.2 from evicting this record early. They mistake it for an id without a
-		// holder, and when they have too many such ids, they evict the least recently changed. They treat
-		// ForgottenAt as the time of a change, so the maximum value makes them evict this record last.
+		// Nodes of release 0.2 mistake this record for an id without a holder. If there are too many such ids,
+		// those nodes evict the least recently changed. ForgottenAt counts as the time of a change, so the
+		// maximum value makes this record the last to be evicted.
 		r.ForgottenAt = math.MaxInt64
 	}
 	return r
