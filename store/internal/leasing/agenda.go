@@ -9,8 +9,8 @@ type agenda struct {
 	changed   []*idState   // the marked ids, which need a decision in the next call of Ready
 	deadlines deadlineHeap // the ids that need a decision later, ordered by agendaEntry.deadline
 
-	// afterRenewal lists the ids that need a decision once this node's next renewal is confirmed. Until then,
-	// their leases cannot begin, move or be released.
+	// afterRenewal lists the ids that need a decision once this node's next renewal is confirmed. For each of
+	// these ids, this node needs that confirmation before it can begin, move or release a lease.
 	afterRenewal []*idState
 }
 
@@ -36,9 +36,9 @@ func (a *agenda) markAll(ids idTable) {
 	}
 }
 
-// markScheduled marks all ids that have a deadline, so that their deadlines are recomputed. It is called when
-// this node's turns may have changed, for example because a node has left. A deadline can include the wait
-// for such a turn.
+// markScheduled marks all ids that have a deadline, so that their deadlines are recomputed. A deadline can
+// include the wait for this node's turn. So call markScheduled when the turns may have changed, for example
+// because a node has left.
 func (a *agenda) markScheduled() {
 	for _, id := range a.deadlines {
 		a.mark(id)

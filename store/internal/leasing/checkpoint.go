@@ -13,26 +13,29 @@ import (
 )
 
 // A checkpoint is data that the holder of an id saves for later holders. It is stored in a separate record,
-// together with the token of its last writer. An id has one such record per hooks.Slot.
+// together with the token of its last writer. An id can have two checkpoints, one for each hooks.Slot.
 //
 // Each record is fenced separately. Before a holder loads or saves, it writes its own token to the record and
 // leaves the data unchanged. That changes the revision, so any delayed write of an earlier holder fails. A
 // holder that finds a higher token in the record gives up.
 //
-// A holder that finds no saved data stores its token in the record's Origin field, and later holders preserve
-// that field. Origin reveals when a holder has found no data only because the server had lost it: another
-// node then remembers data with a lower Origin. That node restores the data, and the holder must load the
-// checkpoint again before it can save.
+// If the server loses a checkpoint, the next holder finds no data and starts from scratch. The record's
+// Origin field lets other nodes detect this. A holder that finds no data sets Origin to its own token, and
+// later holders preserve the field. So if a node remembers data with a lower Origin than the record has, the
+// server must have lost that data. The node restores the data, and the holder must load the checkpoint again
+// before it can save.
 
 // errRestored is the error of a Save if another node has restored lost data since the holder's last Load. The
 // Save would overwrite the restored data with state that was not derived from it.
 var errRestored = errors.New("the server had lost the checkpoint, and another node has restored it since it was loaded; load it again")
 
 // jobSuffix is appended to the key of the checkpoint in [hooks.JobSlot]. The result cannot collide with the
-// key of another id's checkpoint, because idKey puts a slash after an id only in front of a hash.
+// key of another id's checkpoint. In the key of an id, only a hexadecimal hash can follow the name and a
+// slash (see idKey), and "job" is not such a hash.
 //
-// Release 0.2 does not know the suffix, and reads it as part of the id. That is harmless. Such a node still
-// preserves and restores the checkpoint. It does not list the misread id, because that id has no record.
+// A node of release 0.2 does not know the suffix, and reads it as part of the id. That is harmless. The node
+// still preserves and restores the checkpoint. It does not list the misread id, because that id has no
+// record.
 const jobSuffix = "/job"
 
 // checkpointKey returns the key of a checkpoint, given the key of its id.
@@ -59,8 +62,8 @@ type checkpointValue struct {
 	Writer uint64 `json:"writer"` // the token of the lease that last wrote the record
 	Number uint64 `json:"number"` // counts the writer's saves; 0 until its first save
 
-	// Origin is the token of the lease that found no saved data. Later holders preserve it, so it shows which
-	// lease the data descends from. It is 0 if release 0.2 wrote the record.
+	// Origin is the token of the lease that started this checkpoint from scratch, because it found no saved
+	// data. Later holders preserve Origin. It is 0 if release 0.2 wrote the record.
 	Origin uint64 `json:"origin,omitempty"`
 
 	Data   string `json:"data,omitempty"`   // base64
@@ -69,9 +72,9 @@ type checkpointValue struct {
 	unknown unknownFields
 }
 
-// isBlank reports whether nothing was ever saved. Empty Data alone does not show that, because a holder can
-// save empty data. The last writer must also have found no saved data (Writer equals Origin), and must not
-// have saved any itself (Number is 0).
+// isBlank reports whether nothing was ever saved: the last writer found no saved data (Writer equals Origin)
+// and has not saved any itself (Number is 0). Checking Data is not enough, because a holder can save empty
+// data.
 func (v checkpointValue) isBlank() bool { return v.Writer == v.Origin && v.Number == 0 && v.Data == "" }
 
 func (v checkpointValue) isOlderThan(other checkpointValue) bool {
@@ -98,19 +101,18 @@ type checkpoint struct {
 }
 
 // observe updates c.newest from a value that the watch has reported. Normally it keeps the value with the
-// higher Writer, or with the higher Number if the Writers are equal.
-//
-// The exception is an older value that contains data and has a lower Origin. The server had then lost that
-// data, so a later holder found none. If mayRestore is true, observe keeps the older data, so that this node
-// restores it.
+// higher Writer, or with the higher Number if the Writers are equal. If mayRestore is true, it also keeps
+// data that the server has lost, so that this node can write that data back.
 func (c *checkpoint) observe(v checkpointValue, mayRestore bool) {
 	older, newer := c.newest, v
 	if v.isOlderThan(c.newest) {
 		older, newer = v, c.newest
 	}
 	if mayRestore && older.Data != "" && older.Origin < newer.Origin {
-		// Keep the newer Writer and Number, so that earlier holders stay fenced out. This also makes release
-		// 0.2 accept the restored record, because that release orders values by these two fields alone.
+		// A later holder has found no data and set a new Origin, although the older value contains data. So
+		// the server has lost that data. Keep it, but with the newer Writer and Number, so that earlier
+		// holders still find a higher token and give up. Nodes of release 0.2 compare only these two fields,
+		// and would otherwise reject the restored record as out of date.
 		older.Writer, older.Number = newer.Writer, newer.Number
 		newer = older
 	}
@@ -136,9 +138,10 @@ type operation struct {
 	data   string // base64
 	save   uint64 // the checkpointValue.Number under which the data is written; 0 until assigned
 
-	// mayBeStale is true if the operation started while the lease was riding out an outage. Another node may
-	// then have taken the id, and saved data that this node has not seen. To detect that, a Load writes this
-	// node's copy of the data back unchanged. The write succeeds only if the copy is current.
+	// mayBeStale is true if this node was riding out an outage when the operation started, or when the lease
+	// was lost. Another node may then have taken the id, and saved data that this node has not seen. To
+	// detect that, a Load writes this node's copy of the data back unchanged. The write is a
+	// compare-and-swap, so it fails if another node has changed the record.
 	mayBeStale bool
 }
 
@@ -209,9 +212,8 @@ func (c *checkpoint) lacksSave(op *operation) bool {
 }
 
 // nextValue returns the next value to write for the first pending operation. An operation takes up to two
-// writes: the first stores the holder's token, and the second stores the data. If neither case below applies,
-// the server has lost a write that the watch had already confirmed. The result is then c.newest, which
-// restores that write.
+// writes: the first stores the holder's token, and the second stores the data. If the server has lost one of
+// these writes after the watch confirmed it, the result is c.newest, which restores the write.
 func (c *checkpoint) nextValue() checkpointValue {
 	op, value := c.operations[0], c.newest
 	switch holder := op.claim; {
@@ -233,8 +235,8 @@ func (c *checkpoint) nextValue() checkpointValue {
 	return value
 }
 
-// isLost reports whether the stored record lacks a write that this node has seen, as after a fail-over or a
-// manual edit. c may be nil.
+// isLost reports whether the stored record lacks a write that this node has seen. That can happen after a
+// fail-over or a manual edit. c may be nil.
 func (c *checkpoint) isLost() bool {
 	if c == nil || isNewerFormat(c.unreadable) {
 		return false
@@ -242,14 +244,15 @@ func (c *checkpoint) isLost() bool {
 	return c.isOlderThan(c.newest) || c.Origin > c.newest.Origin
 }
 
-// restoreAt returns when this node should write a lost checkpoint back. If the stored record is older than
-// c.newest, the node waits for its turn, counted from the record's last change.
-//
-// Otherwise a new holder has found no data and is saving its own. The node then writes at once, because each
-// save of that holder would restart the wait.
+// restoreAt returns when this node should write a checkpoint back, given that isLost is true. Normally the
+// node waits for its turn, counted from the record's last change.
 func (c *checkpoint) restoreAt(turn time.Duration, now Instant) Instant {
 	if c.isOlderThan(c.newest) {
 		return c.changedAt.Add(turn)
 	}
+
+	// The record is not older, so isLost is true because the record has a higher Origin: a new holder has
+	// found no data, and is saving its own. Write at once, because each of those saves would restart the wait
+	// for this node's turn.
 	return now
 }

@@ -81,8 +81,8 @@ func Decode(stored Encoded) Record {
 	switch {
 	case !r.isDecoded:
 	case len(stored.Value) > maxReadLen:
-		// Do not salvage any field of an oversized record. The field could be huge, and a node would write it
-		// back. That write could exceed a size limit of the server. Redis, for example, then disconnects all
+		// Return without calling salvage. A field that salvage keeps could be huge, and a node would write
+		// that field back. Such a write can exceed a size limit of the server, which on Redis disconnects all
 		// subscribers.
 		r.unreadable = fmt.Errorf("it has more than %d bytes", maxReadLen)
 		return r

@@ -11,13 +11,14 @@ import (
 	"highlander/internal/placement"
 )
 
-// An id's record includes the condition of its child and a history of how its last leases ended. Writing them
-// does not delay a hand-over: a node adds them to a write that it makes anyway, or writes them after the
-// hand-over. Safety must not depend on them, because Highlander 0.1 drops both when it rewrites the record.
+// An id's record includes the condition of its child (highlander.Condition) and a history of how the id's
+// last leases ended. These fields do not delay a change of holder: a node adds them to a write that it makes
+// anyway, or writes them after the change. Safety must not depend on these fields, because release 0.1 drops
+// them when it rewrites the record.
 
-// conditionDelay is how long a holder waits before it writes a change of its child's condition. The holder
-// often releases the id right after such a change. Without the delay, the release would have to wait until
-// the write of the condition is confirmed.
+// conditionDelay is how long a holder waits before it writes a new highlander.Condition of its child, such as
+// a failure. The holder often releases the id right after the condition changes. A node has only one write of
+// a record in progress at a time, so writing the condition at once would delay the release.
 const conditionDelay = 100 * time.Millisecond
 
 // history is a []highlander.LeaseEnd as JSON text, newest first. Keeping it as text avoids parsing it until
@@ -42,12 +43,13 @@ func (h history) ends() []highlander.LeaseEnd {
 // mentionsHostOf reports whether the history may mention any node on the host of the given node. It searches
 // the text without parsing it, so it can return false positives.
 func (h history) mentionsHostOf(node string) bool {
-	return strings.Contains(string(h), nodename.Host(node)+"#") || strings.Contains(string(h), `\`) // a JSON escape could hide the name
+	// A backslash starts a JSON escape, which could hide the host's name from the search.
+	return strings.Contains(string(h), nodename.Host(node)+"#") || strings.Contains(string(h), `\`)
 }
 
-// probation returns how long the id's next lease is on probation because the id's child has recently failed,
-// or zero. Spreading balances the ids on probation separately from the healthy ids. Otherwise an id that
-// fails on one node after another would cause healthy ids to move.
+// probation returns how long the id's next lease is on probation, or zero. An id is on probation if its child
+// has recently failed, and spreading then counts it separately from the healthy ids. A failing id goes from
+// node to node. If it counted as healthy, spreading would move a healthy id each time to restore the balance.
 func (h history) probation() time.Duration {
 	if !strings.Contains(string(h), string(highlander.ReasonFailed)) && !strings.Contains(string(h), string(highlander.ReasonUnhealthy)) {
 		return 0 // fast path: most ids have no failures, and parsing would delay their hand-over
@@ -72,8 +74,9 @@ func (h history) amended(lost *endedLease) history {
 		ends = append(ends, lost.end)
 	case i < 0:
 	case lost.end.Reason == highlander.ReasonDied:
-		// Correct only the reason, and keep the time that the other node guessed. If this node was frozen,
-		// lost.end.Time is only the time at which it woke up.
+		// This node may have been frozen, for example by SIGSTOP. lost.end.Time is then the time at which it
+		// woke up, which can be long after the lease ended. So keep the time in the original entry, and
+		// correct only the reason.
 		ends[i].Reason = highlander.ReasonDied
 	default:
 		ends[i] = lost.end
@@ -94,16 +97,15 @@ func isLoss(end highlander.LeaseEnd) bool {
 }
 
 // amendedHistory returns the id's history with a corrected entry for the lease that this node has lost
-// (id.lost). isDue reports whether the result should be written now. amendedHistory clears id.lost if there
-// is nothing left to write: the stored history needs no correction, the id is forgotten, or the entry does
-// not fit into the record.
+// (id.lost). isDue reports whether the result should be written now.
 func (id *idState) amendedHistory() (_ history, isDue bool) {
 	lost := id.lost
 	switch {
 	case lost == nil || id.revision == "" || id.unreadable != nil:
 		return "", false
 	case id.holder != nil && (id.Token == lost.token || id.holder.Ended):
-		// The entry that needs correcting may not exist until the next holder has taken the id, so wait.
+		// The record still shows the lost lease, or another holder whose session has ended. The entry to
+		// correct may not exist until the next holder takes the id, so wait.
 		return "", false
 	}
 
@@ -112,6 +114,9 @@ func (id *idState) amendedHistory() (_ history, isDue bool) {
 	}
 	value := id.idValue
 	value.History = id.History.amended(lost)
+
+	// Drop the correction if it changes nothing, if the id is forgotten, or if the entry does not fit into
+	// the record.
 	if value.History == id.History || id.Forgotten || value.trimmedToFit() != value {
 		id.forgetLost()
 		return "", false
@@ -120,8 +125,7 @@ func (id *idState) amendedHistory() (_ history, isDue bool) {
 }
 
 // inferredEnd guesses when and why a lease ended, if its holder is gone but the id's record still names that
-// holder. The holder has not necessarily died. In a clean shutdown, its session can end before its release is
-// stored. Another node can also hand it the id while it shuts down.
+// holder.
 func (id *idState) inferredEnd(l liveness) highlander.LeaseEnd {
 	if id.isIdle() && id.Idle.End.Node != "" {
 		return id.Idle.End
@@ -134,6 +138,8 @@ func (id *idState) inferredEnd(l liveness) highlander.LeaseEnd {
 	case id.Finished:
 		end.Reason = highlander.ReasonFinished
 	case id.holder.Closed:
+		// The holder has shut down cleanly, but the record still names it. Either its session ended before
+		// its release was stored, or it was handed the id during the shutdown.
 		end.Reason = highlander.ReasonStopped
 	case l.hasLiveSession(id.holder.Node):
 		end.Reason = highlander.ReasonDisconnected

@@ -114,8 +114,8 @@ func (n *Node) Ready() Ready {
 }
 
 // write queues a compare-and-swap that replaces the record s with r. It queues nothing if notBefore is still
-// in the future, or if an earlier write of the record awaits confirmation. next is the time at which the
-// caller should try again.
+// in the future, or if an earlier write of the record awaits confirmation. It returns when the caller should
+// try again, and whether it queued the write.
 func (n *Node) write(s *stored, notBefore Instant, r Record) (next Instant, written bool) {
 	if s.isBeingWritten(n.now) {
 		return s.retryAt, false

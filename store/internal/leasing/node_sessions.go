@@ -10,8 +10,8 @@ func (n *Node) Join() {
 }
 
 // SetHint sets the hint that this node publishes in its session (see highlander.Member.Hint). It also calls
-// Join, because the node may not have a session yet. For example, a node that has never been eligible to run
-// a child has never called Acquire.
+// Join, in case the node has no session yet. Acquire normally begins the first session, but a node that has
+// never been eligible to run a child has not called Acquire.
 func (n *Node) SetHint(hint string) {
 	n.own.setHint(hint)
 	n.Join()
@@ -20,8 +20,8 @@ func (n *Node) SetHint(hint string) {
 // beginSession begins a new session for this node. The first renewal creates the session's record.
 func (n *Node) beginSession() {
 	if n.HasSession() {
-		// The old session no longer holds any lease. This node can therefore mark it as ended without waiting
-		// for its TTL.
+		// The old session is being replaced because it has ended or its leases have run out. It cannot hold a
+		// lease any more, so this node may mark it as ended without waiting for its TTL.
 		n.sessions.markDefunct(n.own.current)
 	}
 	n.own.begin(n.sessions.get(n.own.nextKey(), n.now), n.clock)
@@ -43,8 +43,9 @@ func (n *Node) replaceOwnSession() {
 // normally when its leases end, just under a TTL after its last confirmed renewal. If the session announces a
 // rest, the length of the rest is added.
 //
-// The rest is deliberately read from the stored record, so nothing is added while that record is missing.
-// Another node may have expired and deleted the session, and a late renewal must not recreate it.
+// If the session's record is missing, another node may have expired and deleted it, and a late renewal must
+// not recreate it. That is why the rest is read from the stored record. A missing record announces no rest,
+// so this node then abandons the session at the normal time.
 func (n *Node) ownSessionEnd() Instant { return n.validity.end().Add(restOf(n.own.current)) }
 
 func (n *Node) writeOwnSession() Instant {
@@ -69,9 +70,10 @@ func (n *Node) renew() Instant {
 		value.Answer = n.rollCallAnswer()
 	}
 
-	// A resting node does not announce its own roll call, because each announcement would make the whole
-	// crowd renew quickly to answer. Its roll call may then time out instead of ending early. That is
-	// acceptable, because the node is neither holder nor heir.
+	// A resting node does not announce a roll call that it runs, because each announcement would make the
+	// whole crowd renew quickly to answer. Without quick answers, the roll call may time out instead of
+	// ending early. The longer pause is acceptable, because it delays only this node, which is neither holder
+	// nor heir.
 	if !n.IsResting() {
 		value.RollCall = n.pause.announcedRollCall(n.clock)
 	}
@@ -93,8 +95,8 @@ func (n *Node) renewalDueAt() Instant {
 
 	interval := n.pace.renewInterval(n.renewsAsHolder())
 
-	// If this node is a holder and has announced its renewal interval, keep to that interval even if the
-	// server has since become slow. Otherwise "highlander status" could report the node as silent.
+	// renewInterval returns a longer interval if the server has become slow. But a holder must keep to the
+	// interval that its stored session announces, or "highlander status" could report the node as silent.
 	if n.own.current.holdsAny() && n.own.current.Interval > 0 {
 		interval = min(interval, n.config.RenewInterval)
 	}
@@ -104,17 +106,18 @@ func (n *Node) renewalDueAt() Instant {
 	return n.validity.renewedAt.Add(interval)
 }
 
-// renewsAsHolder reports whether this node should use a holder's shorter renewal interval. It does so while
-// it holds a lease. It also does so before the lease begins and after it ends, as long as the id's record
-// names this node as the holder.
+// renewsAsHolder reports whether this node should use a holder's shorter renewal interval. That is the case
+// while it holds a lease, and while an id's record names it as the holder. The record does so from before the
+// lease begins until the release is stored.
 func (n *Node) renewsAsHolder() bool { return n.IsHolding() || n.own.current.holdsAny() }
 
-// rollCallAnswer returns the value of sessionValue.Answer with which this node answers a roll call. A nonzero
-// value tells the other nodes that this node's leases and checkpoints are stored. So the result is zero until
-// this node has restored all such records that the server has lost.
+// rollCallAnswer returns the value of sessionValue.Answer with which this node answers a roll call. Zero
+// means that the node cannot answer yet, because it must first restore a lease or checkpoint that the server
+// has lost.
 //
-// The nonzero value is the highest token that this node knows. The server may have lost that token, and the
-// other nodes must give new leases a higher token.
+// Any other value tells the other nodes that this node's leases and checkpoints are stored. The value is the
+// highest token that this node knows. The other nodes need it to give new leases a higher token, because the
+// server may have lost the record that contained it.
 func (n *Node) rollCallAnswer() uint64 {
 	top := max(firstToken, n.tokenFloor)
 	for _, id := range n.ids {
@@ -138,13 +141,12 @@ func (n *Node) HandleWriteError() {
 	}
 }
 
-// endOwnSession marks this node's session as ended when the node shuts down. Otherwise the node would remain
-// the heir of its ids for a TTL.
-//
-// It writes the record even if the server has lost it, because other nodes may remember the session and wait
-// for it in a roll call. It skips the write if no node is likely to know this node: the session is not
-// stored, and no renewal was ever confirmed.
+// endOwnSession marks this node's session as ended when the node shuts down. If the session were left to
+// expire, the node would remain the heir of its ids for a TTL.
 func (n *Node) endOwnSession() Instant {
+	// A missing record is not enough reason to skip the write. The server may have lost the record, while
+	// other nodes remember the session and wait for it in a roll call. But if no renewal was ever confirmed
+	// either, other nodes are unlikely to have seen the session.
 	isUnknown := n.own.current.revision == "" && n.recovery.confirmedAt == 0
 	if n.own.current.Ended || isUnknown {
 		n.ready.Closed = true
@@ -183,8 +185,9 @@ func (n *Node) abortRideOut() {
 	}
 }
 
-// HandleDeathProof tells this node whether the server has proved that a process is dead. The driver gets the
-// process from [Node.Neighbour], and calls HandleDeathProof when store.DeathProver.AwaitDeath returns.
+// HandleDeathProof tells this node whether the server has proved that a process is dead. The driver monitors
+// the process that [Node.Neighbour] names, and calls HandleDeathProof when store.DeathProver.AwaitDeath
+// returns for that process.
 func (n *Node) HandleDeathProof(process string, proved bool) {
 	n.sessions.noteProof(process, proved, n.timeOfDay())
 }

@@ -6,12 +6,12 @@ import (
 	"highlander/internal/placement"
 )
 
-// recovery tracks when the last outage ended, judging by this node's own requests. Its state is kept when the
-// node begins a new session.
+// recovery tracks when the last outage ended. It detects outages from the results of this node's own
+// requests, and keeps its state when the node begins a new session.
 //
 // After a long outage of the server, all nodes have lost their leases, and they reconnect in arbitrary order.
-// recovery computes the delays that let placement choose the next holders. Without them, the first node to
-// reconnect would take every id.
+// If no node waited, the first node to reconnect would take every id. So recovery computes how long to wait
+// for the other nodes, which lets placement choose the next holders.
 type recovery struct {
 	ttl time.Duration
 
@@ -26,8 +26,8 @@ type recovery struct {
 	// steadyAt is when the current series of confirmed renewals began. Each outage starts a new series.
 	steadyAt Instant
 
-	// reconnectLag is the longest delay between two attempts of a node to reconnect, as of the end of the
-	// last outage. Other nodes can therefore reconnect up to this much later than this node.
+	// reconnectLag is how much later than this node other nodes may reconnect after the last outage. It is
+	// the longest delay between two attempts to reconnect, which depends on how long the outage lasted.
 	reconnectLag time.Duration
 }
 
@@ -65,35 +65,37 @@ func (r *recovery) isRecent(now Instant) bool {
 }
 
 // defersRelease reports whether this node should wait for the next confirmed renewal before it releases an id
-// (rule Release). Only the release of a lost lease has to wait. renewedAt is when this node sent its newest
-// confirmed renewal.
+// (rule Release). It can be true only if this node has lost its lease of the id, which usually happens in an
+// outage. renewedAt is when this node sent its newest confirmed renewal.
 func (r *recovery) defersRelease(id *idState, renewedAt Instant) bool {
 	if !id.wasLost() {
 		return false
 	}
 
-	// No renewal was confirmed since the lease was lost, so the outage may not be over. A release sets
-	// idValue.Since, the start of the next lease, to the current time. If the outage then delayed the write,
-	// the stored time would be too early.
+	// Wait until a renewal has been confirmed since the loss, which shows that the outage is over. A release
+	// stores the current time as the start of the next lease (idValue.Since). If the outage delayed that
+	// write, the record would show a start long before the next lease really began.
 	if r.confirmedAt < id.ended.lostAt {
 		return true
 	}
 
-	// If the id uses placement, wait for one more renewal, so that the caller has time to call Acquire again.
-	// Placement can give the id back to this node only if a claim is waiting at the time of the release.
+	// If the id uses placement, give the caller time to call Acquire again. Placement can give the id back to
+	// this node only if a claim is waiting at the time of the release. So wait for a new claim, but only
+	// until a renewal that was sent after the lease ended is confirmed.
 	isPlaced := id.HolderRank != placement.Rank{} || id.HeirRank != placement.Rank{}
 	return isPlaced && len(id.waiting) == 0 && renewedAt < id.ended.at
 }
 
 // reconnectDeadline returns the time by which all nodes should have reconnected after an outage. It returns
-// zero if there was no outage or that time has passed. pausedUntil is the earliest time at which this node
-// may take the id.
+// zero if there was no outage or that time has passed.
 //
-// The deadline is normally less than 2 s after the end of the outage or pause. After an outage of three
-// minutes or more, nodes retry less often (see RefusalPause), so the deadline is 11 s after that end.
+// The wait starts at the end of the outage or at the end of the id's pause (pausedUntil), whichever is later.
+// It is normally shorter than 2 s. After an outage of three minutes or more it is 11 s, because nodes may
+// then retry only every 10 s (see RefusalPause).
 func (r *recovery) reconnectDeadline(id *idState, pausedUntil, now Instant) Instant {
-	// An outage can be too short to leave a gap between renewals. So also assume an outage if the record's
-	// token is lower than the highest token that this node has seen for the id.
+	// An outage can be too short to leave a gap between renewals, but the server may still lose writes in it.
+	// Tokens only grow, so a token below the highest that this node has seen for the id reveals lost writes.
+	// Treat that as an outage too.
 	followsOutage := r.outageEndedAt != 0 || id.Token < id.topToken
 	lag := max(r.reconnectLag, MaxWatchRetry(r.ttl))
 	until := max(pausedUntil, r.outageEndedAt).Add(lag + heirHeadStart)

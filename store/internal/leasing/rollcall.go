@@ -41,9 +41,9 @@ func (r *rollCall) awaitAll(sessions *sessionTable) {
 	}
 }
 
-// await updates whether the roll call waits for session s. The roll call does not wait for an ended or
-// defunct session, because such a session cannot hold a lease. If s shows that its node has shut down
-// cleanly, the roll call stops waiting for that node's other sessions too.
+// await adds session s to the sessions that the roll call waits for, unless its node has already answered. If
+// s is ended or defunct, it cannot hold a lease, so await removes it instead. If s shows that its node has
+// shut down cleanly, await removes all sessions of that node.
 func (r *rollCall) await(s *session) {
 	node := nodeKey(s.key)
 	i, isAwaited := r.find(node, s.key)
@@ -78,8 +78,8 @@ func (r *rollCall) noteAnswer(s *session) {
 
 // noteRenewal counts a renewal of s. It accepts the session's answer only from the second renewal on, because
 // the first renewal may have been prepared before the server lost the writes. The second renewal is a
-// compare-and-swap on the revision of the first. It therefore proves that the answering node has seen the
-// server's state after the loss.
+// compare-and-swap on the revision of the first, which the answering node can learn only from its watch. The
+// watch reports changes in order, so that node has also seen the server's state after the loss.
 func (r *rollCall) noteRenewal(s *session) {
 	if r.renewals[s.key]++; r.renewals[s.key] >= 2 && s.Answer != 0 {
 		r.noteAnswer(s)

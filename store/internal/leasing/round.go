@@ -30,8 +30,8 @@ const (
 type round struct {
 	own contender
 
-	// sharesAt returns when a claim of this node has waited long enough to request a move. The wait lets the
-	// set of nodes settle first.
+	// sharesAt returns the time from which a waiting claim of this node may request a move. The delay lets
+	// the set of nodes settle first.
 	sharesAt func(placement.Candidate[Instant]) Instant
 
 	// These counts cover all ids that take part in spreading. The round updates the counts with each decision
@@ -44,7 +44,8 @@ type round struct {
 	// holder.
 	candidates map[*session][]*idState
 
-	// stalled contains the ids that should move to this node, but whose holder has pinned the lease.
+	// stalled contains the ids for which this node has requested a move, but whose holder has postponed the
+	// move because the lease is pinned.
 	stalled []*idState
 
 	awaitsFree bool // this node waits for an id that has no holder
@@ -62,8 +63,8 @@ type succession struct{ holder, heir *session }
 type bid struct {
 	id *idState
 
-	// If move is true, the write also asks the holder to hand the id over. If it is false, the write
-	// withdraws any such request that placement has made.
+	// If move is true, the write also requests a move of the id to this node. If move is false, the write
+	// withdraws the id's move request, if placement has made one.
 	move bool
 }
 
@@ -121,7 +122,7 @@ func (r *round) add(id *idState) {
 }
 
 // addCandidate adds an id to r.candidates if this node waits for the id with spreading enabled. It skips the
-// id if placement prefers the current heir to this node, or currently puts this node last.
+// id if this node currently ranks last, or if the id's heir has a better rank than this node.
 func (r *round) addCandidate(id *idState) {
 	if !id.isWaiting() || id.unreadable != nil {
 		return
@@ -151,9 +152,8 @@ func (r *round) count(id *idState, from, to *session) {
 }
 
 // withdrawNeedlessMoves withdraws the move requests in r.stalled that the current loads no longer justify. A
-// lease can stay pinned for the whole run of a scheduled job, and the loads can change in that time. The
-// argument failed has the same meaning as in requestMoves: it counts the ids whose child recently failed here
-// after a move, and it adds to this node's load.
+// pinned lease can postpone a move for the whole run of a scheduled job, and the loads can change in that
+// time. The count in failed is added to this node's load, for the reason given at requestMoves.
 func (r *round) withdrawNeedlessMoves(failed int) {
 	self := r.own.self
 	r.shuffle(r.stalled)
@@ -172,9 +172,9 @@ func (r *round) withdrawNeedlessMoves(failed int) {
 	})
 }
 
-// replaceStalledMoves tries to replace each move request in r.stalled with a request for another id of the
-// same holder. It does not choose an id whose current lease has already blocked a move by being pinned. If it
-// finds no replacement, the original request stays, and the id moves when its lease is unpinned.
+// replaceStalledMoves tries to replace each postponed move (r.stalled) with a move of another id from the
+// same holder. It skips ids whose current lease has already postponed a move. If there is no replacement, the
+// original request stays, and the id moves when its lease is unpinned.
 func (r *round) replaceStalledMoves() {
 	r.shuffle(r.stalled)
 	for _, busy := range r.stalled {
@@ -195,9 +195,9 @@ func (r *round) replaceStalledMoves() {
 
 // requestMoves requests moves to this node from the holders with the most ids.
 //
-// The argument failed is the number of ids that moved to this node and whose child has recently failed here.
-// They are treated as part of this node's load. Otherwise a node on which every child fails would look idle,
-// and would take one healthy id after another. fallsAt is when that number next decreases.
+// A node on which every child fails would look idle, and would take one healthy id after another. To prevent
+// that, the count in failed is added to this node's load. It counts the ids that moved to this node and whose
+// child has recently failed here. fallsAt is when that count next decreases.
 func (r *round) requestMoves(failed int, fallsAt Instant) {
 	self, now := r.own.self, r.own.now
 
@@ -257,8 +257,8 @@ func (r *round) requestMoves(failed int, fallsAt Instant) {
 func (r *round) movableAt(id *idState) Instant {
 	c := r.own.candidate(id)
 
-	// MayShare uses its second argument to check that placement does not prefer the heir to this node.
-	// addCandidate has already checked that, so pass this node's own rank, which always passes the check.
+	// MayShare expects the heir's rank as its second argument, and checks that the heir does not outrank this
+	// node. addCandidate has already checked that, so pass this node's own rank, which always passes.
 	if !c.MayShare(id.HolderRank, c.Rank(r.own.now)) {
 		return Never
 	}
@@ -314,9 +314,10 @@ func (r *round) heirSurplus(holder, heir *session) int {
 	return after(heir) - after(r.own.self)
 }
 
-// fairShare returns how many ids this node bids for in one round, given a difference in load. It is only a
-// fraction of the difference, because other nodes act on the same counts at the same time and would together
-// overshoot. Later rounds even out the remainder.
+// fairShare returns how many ids this node requests in one round, given how many more ids another node has.
+// The result is only a fraction of that difference, because other nodes act on the same counts at the same
+// time. If each of them requested the whole difference, they would overshoot. Later rounds even out the
+// remainder.
 func (r *round) fairShare(difference int) int {
 	return max(1, difference/(2*len(r.own.sessions.byKey)))
 }

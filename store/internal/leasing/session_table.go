@@ -129,8 +129,8 @@ func (t *sessionTable) getOrNil(key string, now Instant) *session {
 	return t.get(key, now)
 }
 
-// apply updates a session from the record that the watch has reported. The argument synced is false if the
-// record is part of this node's first snapshot.
+// apply updates a session from the record that the watch has reported. synced is false while this node
+// applies its first snapshot.
 func (t *sessionTable) apply(s *session, r Record, synced bool, now Instant) {
 	t.ttls.noteChange(s.sessionValue, r.session, now)
 	t.census.noteChange(s.sessionValue, r.session)
@@ -188,13 +188,13 @@ func (t *sessionTable) noteDeath(node string, death Death, ahead int, self *sess
 	}
 }
 
-// updateTotals recomputes the longest TTL, the cluster size and t.crowd. Call it after applying the sessions
-// in a report of the watch.
-//
-// The cluster size does not decrease during a roll call. The server may have lost the sessions of a whole
-// crowd, but those nodes still exist and are about to answer.
+// updateTotals recomputes the longest TTL, the cluster size and t.crowd. Call it once for each report of the
+// watch, after the report's sessions have been applied.
 func (t *sessionTable) updateTotals(inRollCall bool, now Instant) {
 	t.ttls.update(now)
+
+	// Do not decrease the cluster size during a roll call. The server may have lost the sessions of a whole
+	// crowd, but those nodes still exist and are about to answer.
 	if !inRollCall || t.census.nodes() > t.nodes {
 		t.nodes = t.census.nodes()
 	}
@@ -265,8 +265,8 @@ func (t *sessionTable) isResponsive(s *session, now Instant) bool {
 }
 
 // confirmsExpiry reports whether the record r shows that this node has succeeded in expiring s, a session of
-// another node. The result decides only whether the expiry is logged. It is false if the other node already
-// has a new live session, because that node is not gone.
+// another node. The result decides only whether the expiry is logged. It is false if the owner of s has
+// another session that has not ended, because the owner is then not gone.
 func (t *sessionTable) confirmsExpiry(s *session, r Record) bool {
 	endsNow := !s.Ended && r.session.Ended
 	wasWrittenHere := s.retryAt != 0
@@ -304,8 +304,8 @@ func (t *sessionTable) hasEnded(node string) bool {
 // latestOf finds the session to which an operator's move should hand an id, given the name of the target
 // node. It returns that node's newest live session that is being renewed, or nil if there is none.
 //
-// An id must not move to the node that already holds it. That node may have a second session after an outage,
-// so latestOf skips all of that node's sessions.
+// An id must not move to the node that already holds it. Skipping the holder's session is not enough, because
+// the holder's node can have a second session after an outage. So latestOf skips all sessions of that node.
 func (t *sessionTable) latestOf(name string, holder *session, isRenewing func(*session) bool) (latest *session) {
 	for _, s := range t.byKey {
 		if s.Node == holder.Node || !s.isLive() || !isRenewing(s) || !nodename.Is(s.Node, name) {

@@ -26,21 +26,23 @@ const (
 	// MaxRideOut limits Config.RideOut.
 	MaxRideOut = 24 * time.Hour
 
-	// maxFirstWatchTimeout limits how long a node waits for its watch to confirm a renewal before it restarts
-	// the watch. The limit is raised if the server is slow, and after each restart.
+	// maxFirstWatchTimeout limits how long a node initially waits for its watch to confirm a renewal. If the
+	// wait times out, the node restarts the watch and waits longer the next time. A slow server also raises
+	// the limit (see pace.firstWatchTimeout).
 	maxFirstWatchTimeout = 4 * time.Second
 
 	// StopMargin is how much earlier than strictly necessary a child is told to stop. It allows for
 	// scheduling delays on a busy machine.
 	StopMargin = 100 * time.Millisecond
 
-	// watchPause is how long a node waits after starting a watch before it begins a lease (rule Pause). In
-	// that time, a holder can restore a record that was deleted.
+	// watchPause is how long a node waits after starting a watch before it begins a lease (rule Pause). If
+	// the record of a running lease was deleted, the id looks free in the snapshot. The wait gives the holder
+	// time to restore the record.
 	watchPause = 300 * time.Millisecond
 
-	// idleDelay is how long a pause must last before this node writes to an id's record that it is the heir,
-	// or a holder without a running child. These writes only keep "highlander status" accurate, so a short
-	// pause is not worth them.
+	// idleDelay is how long a pause must last before this node updates the records of its ids (see
+	// Node.recordPause). The updates only keep "highlander status" accurate, so they are skipped in a short
+	// pause.
 	idleDelay = 1500 * time.Millisecond
 
 	// turnTime is the time between two turns. A node that is third in line for a write waits 2*turnTime.
@@ -61,7 +63,8 @@ func DefaultRenewInterval(ttl time.Duration) time.Duration {
 func MaxRenewInterval(ttl time.Duration) time.Duration { return ttl / 4 }
 
 // MaxStopWithin returns the longest time that a child may be given to stop (Want.StopWithin), which is just
-// under half the TTL. The other half covers the renewal interval and one late renewal.
+// under half the TTL. A child is told to stop when its lease has only that much time left. The limit leaves
+// about half the TTL in which to renew the lease first, enough for the renewal interval and one late renewal.
 func MaxStopWithin(ttl time.Duration) time.Duration { return ttl/2 - StopMargin }
 
 // The retry delays below are capped even if the TTL is long, so that work resumes soon after the server is
@@ -90,8 +93,8 @@ func RefusalPause(lasted time.Duration) time.Duration {
 // pace.repeatInterval lengthens this time if the server is slow.
 func writeTimeout(ttl time.Duration) time.Duration { return min(ttl/16, time.Second) }
 
-// idleWatchTimeout returns how long a watch may stay silent before it is restarted. The watch can be
-// restarted sooner if it fails to confirm a renewal in time.
+// idleWatchTimeout returns how long a watch may report nothing before it is restarted. A separate timeout,
+// which can be shorter, applies while the node waits for the watch to confirm a renewal.
 func idleWatchTimeout(ttl time.Duration) time.Duration { return ttl / 3 }
 
 // clock is a node's current time, both as an Instant and as wall-clock time. Leases are timed only with
