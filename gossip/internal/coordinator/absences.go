@@ -30,10 +30,10 @@ func newAbsences(timeout time.Duration) absences {
 	return absences{timeout: timeout, smallerUntil: longAgo}
 }
 
-// add records that p has timed out. Call members.markGone for p first.
+// add records that p has timed out. p must no longer count as present in m, so call members.markGone first.
 func (as *absences) add(p *peer, contactAt time.Duration, m *members, now time.Duration) {
-	// p may already be missing, because a Hello that names a timed-out node can make this node check it
-	// again. If p then times out a second time, update only its last contact.
+	// p may be timing out for the second time: the coordinator waits again for a missing node that another group
+	// names (see Node.recheckNamedPeer). In that case, update only p's last contact.
 	if i := slices.IndexFunc(as.missing, func(a absence) bool { return a.Name == p.Name }); i >= 0 {
 		as.missing[i].contactAt = contactAt
 		return
@@ -56,8 +56,8 @@ func (as *absences) noteEnded(name string) {
 	as.missing = slices.DeleteFunc(as.missing, func(a absence) bool { return a.Name == name })
 }
 
-// unreplaced returns the missing nodes that new hosts have not replaced. A missing node counts as replaced if
-// no node of its host is present, and the cluster is back at its earlier number of hosts.
+// unreplaced returns the missing nodes that new hosts have not replaced. A missing node counts as replaced if no
+// node of its host is present, and at least as many hosts are present as before the node went missing.
 func (as *absences) unreplaced(m *members) []absence {
 	present := m.present()
 	hosts := CountHosts(present)
@@ -69,8 +69,8 @@ func (as *absences) unreplaced(m *members) []absence {
 // recent returns the nodes that have timed out in the last 30 s. A Hello names these nodes to the coordinator,
 // because they may still hold leases.
 //
-// The limit is half of forgetAfter, so that a coordinator that has also timed out such a node still remembers
-// it. Otherwise the coordinator would add the node again as a new member.
+// A coordinator remembers a node that it has timed out only for forgetAfter. If a Hello named the node later
+// than that, the coordinator could take it for a new member. The 30 s are therefore half of forgetAfter.
 func (as *absences) recent(now time.Duration) (peers []Peer) {
 	for _, a := range as.missing {
 		if now-a.timedOutAt < forgetAfter/2 {

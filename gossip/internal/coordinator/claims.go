@@ -71,14 +71,14 @@ func (o *ownClaims) stopWithholding() (claims []Claim) {
 	return claims
 }
 
-// grant stores the token that the coordinator has granted to an existing claim, and returns the claim for the
-// driver. The decision also tells the driver about the id's history, in Condition.Failure and WasForgotten.
-// These two fields are returned but not stored.
+// grant stores the token that the coordinator has granted to an existing claim, and returns the claim for
+// Ready.Granted.
 func (o *ownClaims) grant(decision Claim) Claim {
 	c := o.byNumber[decision.Number]
 	c.Token, c.Won = decision.Token, decision.Won
 	o.byNumber[c.Number] = c
 
+	// These two fields describe the id's earlier leases. Pass them on to the driver, but do not store them.
 	c.Condition.Failure = decision.Condition.Failure
 	c.WasForgotten = decision.WasForgotten
 	return c
@@ -124,12 +124,10 @@ func (o *ownClaims) setPinned(number uint64, pinned bool) (changed bool) {
 
 // acceptMove handles the coordinator's request to release an existing lease, and reports whether this node
 // accepts the request.
-//
-// Placement never asks to move a pinned lease, but the holder may have pinned the lease while the request was
-// in flight. The holder then ignores the request, and the coordinator cancels the move when it learns of the
-// pin.
 func (o *ownClaims) acceptMove(request Claim) bool {
 	c := o.byNumber[request.Number]
+	// The rebalancer must not move a pinned lease (see Node.Pin), but this node may have pinned the lease while
+	// the request was in flight. Ignore the request. The coordinator cancels the move when it learns of the pin.
 	if request.Placed && c.Pinned {
 		return false
 	}
@@ -141,8 +139,8 @@ func (o *ownClaims) acceptMove(request Claim) bool {
 // lapse records that the lease c lapsed at the given time, because this node lost its quorum. It returns
 // false if c is not a lease, or has already lapsed.
 //
-// The claim is kept until it is released. If the netsplit heals while the child is still stopping, the claim
-// keeps other nodes from taking over too early.
+// The claim is kept until it is released. If the netsplit heals while the child is still stopping, the
+// coordinator thus sees that the id is held, and does not grant it to another node.
 func (o *ownClaims) lapse(c Claim, since time.Duration) bool {
 	if c.Token == 0 || o.hasLapsed(c.Number) {
 		return false
@@ -163,9 +161,9 @@ func (o *ownClaims) hasExpired(number uint64, now time.Duration) bool {
 	return lapsed && now >= expiry
 }
 
-// checkExpiries returns the numbers of all expired leases in ascending order. Every Ready calls it, and all
-// leases lapse at once, so a scan on each call would be expensive. It therefore returns nil until the next
-// lease is due to expire.
+// checkExpiries returns the numbers of all expired leases in ascending order, or nil if no lease has been due to
+// expire since the previous call. Every Ready calls it, and all leases of this node lapse at once, so a scan on
+// each call would be expensive.
 func (o *ownClaims) checkExpiries(now time.Duration) (expired []uint64) {
 	if now < o.nextExpiry {
 		return nil

@@ -3,9 +3,9 @@ package coordinator
 import "slices"
 
 const (
-	// sendBudget limits the total Record.weight that the coordinator sends in one round, and also the total
-	// that its followers send to it. The budget is divided among the streams, but each stream gets at least
-	// minSendBudget.
+	// sendBudget limits the total Record.weight that the coordinator sends to all followers in one round. The
+	// same limit applies to what all followers together send to the coordinator. The budget is divided among the
+	// streams, but each stream gets at least minSendBudget.
 	sendBudget    = 2000
 	minSendBudget = 50
 
@@ -21,8 +21,9 @@ const (
 type feed struct {
 	started bool
 
-	// The table numbers its changes in sequence. The feed has sent the changes from backfill+1 to sent.
-	// Sending a new change raises sent, and sending an older change lowers backfill.
+	// The table numbers its changes in sequence. The feed has sent the changes with numbers in the range
+	// (backfill, sent]. The range grows upwards as new changes are sent, and downwards as older changes are
+	// sent.
 	backfill, sent uint64
 }
 

@@ -17,18 +17,18 @@ const (
 	// waiting for. Only one Write runs at a time, so a large Write would delay the next save.
 	backgroundBatch = 32
 
-	// backgroundDelay is the minimum delay before a changed record is written, unless a save is waiting for
-	// the record. The change may be part of the hand-over of an id to another node, and disk I/O would slow
-	// that down.
+	// backgroundDelay is the minimum delay before a changed record is written, unless a save is waiting for the
+	// record. A record changes when its id passes to another node, and disk I/O at that moment would delay the
+	// new holder's start.
 	backgroundDelay = 10 * time.Millisecond
 
 	// writeRetry is the delay before a failed Write is retried. The delay does not apply while a save is
 	// waiting for the disk.
 	writeRetry = time.Second
 
-	// noteTimeEvery is how often an idle node writes the cluster time to its folder. After a crash, the
-	// leases that the folder shows as running are assumed to have ended at that time. Each such write costs
-	// two disk syncs.
+	// noteTimeEvery is how often an idle node writes the cluster time to its folder, at the cost of two disk
+	// syncs. After a crash, the leases that the folder shows as running are assumed to have ended at the last
+	// time written.
 	noteTimeEvery = 10 * time.Second
 )
 
@@ -79,7 +79,7 @@ type folder struct {
 	// The saves that wait for the disk, oldest first. All timedWaits have the same time limit, so that order
 	// is also the order of their deadlines.
 	ownWaits   []folderWait // saves of this node's own leases, which wait without a limit
-	timedWaits []folderWait // saves that this node stores as coordinator or follower; each waits at most SlowWrite
+	timedWaits []folderWait // saves stored as coordinator or follower, which wait at most SlowWrite
 
 	failing bool          // the last Write has failed
 	dueAt   time.Duration // when the next background Write is due; set to never while there is nothing to write
@@ -179,8 +179,8 @@ func (f *folder) takeCovered() (over []folderWait) {
 // replacedCheckpoints returns, by record ID, the old checkpoint of each record whose new checkpoint the
 // coordinator is still writing to disk. f may be nil.
 //
-// `highlander cron pause` assumes that a checkpoint is saved as soon as Inspect shows it. So Inspect shows
-// the old checkpoint until the write is done.
+// Inspect shows these old checkpoints until the write is done. A caller such as `highlander cron pause` can
+// therefore rely on a checkpoint being saved as soon as Inspect shows it.
 func (f *folder) replacedCheckpoints() map[string]Checkpoint {
 	if f == nil {
 		return nil
@@ -194,8 +194,8 @@ func (f *folder) replacedCheckpoints() map[string]Checkpoint {
 	return replaced
 }
 
-// checkClock schedules a write of NodeState.Clock after each new token, and every noteTimeEvery
-// (rule Stored clock).
+// checkClock schedules a write of NodeState.Clock after each new token, and every noteTimeEvery. After a
+// restart, the cluster time continues from the stored value, so that tokens keep growing (rule Stored clock).
 func (f *folder) checkClock(wasGranted bool, topToken uint64, clk clock) {
 	hasNewToken := wasGranted || int64(topToken) > f.state.Clock
 	if hasNewToken || clk.cluster()-f.state.Clock >= int64(noteTimeEvery) {
@@ -204,16 +204,16 @@ func (f *folder) checkClock(wasGranted bool, topToken uint64, clk clock) {
 }
 
 // checkMark schedules a write of NodeState.Synced if the given mark should replace the SyncMark on disk. A
-// SyncMark states that the folder contains all records. So checkMark does nothing while there are more
-// unwritten records than fit into one Write.
+// SyncMark states that the folder contains all records, so it may only go into a Write that leaves no record
+// unwritten. checkMark therefore does nothing while the unwritten records do not fit into one Write.
 func (f *folder) checkMark(mark SyncMark) {
 	if f.unwritten.len() <= backgroundBatch && mark.supersedes(f.state.Synced) {
 		f.stateStale = true
 	}
 }
 
-// shouldWrite reports whether the next Write is due. The function others computes NodeState.Others. That is
-// too expensive for every Ready, so shouldWrite calls the function only if nothing else needs writing.
+// shouldWrite reports whether the next Write is due. The callback computes the current NodeState.Others. That is
+// too expensive for every Ready, so shouldWrite uses the callback only if nothing else needs writing.
 func (f *folder) shouldWrite(others func() []FolderRef, now time.Duration) bool {
 	if f.writing != nil {
 		return false
@@ -249,18 +249,18 @@ func (f *folder) beginWrite(state NodeState, limit int) *Write {
 		}
 	}
 
-	// While any records remain unwritten, keep every folder that Others already lists. The unwritten records
-	// may have come from a node that has since shut down or died. That node's folder would then be their only
-	// copy on disk.
+	// While records remain unwritten, do not remove any folder from Others. Those records may have come from a
+	// node that has since shut down or died, whose folder then has their only copy on disk. If this node crashes
+	// now, it must wait for that folder after its restart.
 	if f.unwritten.len() > 0 {
 		state.Others = sortedFolders(append(state.Others, f.state.Others...))
 	}
 	if f.unwritten.len() > 0 || state.Synced.At == 0 {
 		state.Synced = f.state.Synced
 	}
-	// Include the NodeState if it has changed. That also happens when an id gets its first checkpoint,
-	// because state.Synced contains the number of checkpoints. The new number must go into the same Write as
-	// the checkpoint: Node.Restore discards a SyncMark whose number does not match the folder.
+	// Include the NodeState if it has changed. One such change is a new count of checkpoints in state.Synced,
+	// when an id gets its first checkpoint. Node.Restore discards a SyncMark whose count differs from the number
+	// of checkpoints in the folder. So the new count must go into the same Write as the new checkpoint.
 	if f.stateStale || state.Synced.supersedes(f.state.Synced) || !slices.Equal(state.Others, f.state.Others) {
 		f.state, f.stateStale = state, false
 		w.Node = new(state)

@@ -25,12 +25,12 @@ type follower struct {
 	generation generation
 	feed       feed
 	uploaded   bool          // the peer has sent all its checkpoints
-	named      []Peer        // the nodes that the peer listed as possible holders in its last Hello
+	named      []Peer        // the nodes that the peer named in its last Hello; see Node.possibleHolders
 	helloAt    time.Duration // when the peer sent that Hello
 
-	// stoppedLastAt is the cluster time at which the last node of the cluster stopped, if the peer has started
-	// on that node's state folder. Otherwise it is zero. Such a folder is recognized by its empty list of
-	// other folders, and the time is its NodeState.Clock (rule Last to stop).
+	// stoppedLastAt is zero unless the peer has started on the state folder of the node that stopped last when
+	// the whole cluster stopped. Such a folder lists no other folders. stoppedLastAt is then the folder's
+	// NodeState.Clock, the cluster time of its last write (rule Last to stop).
 	stoppedLastAt int64
 
 	// synced says when the peer's state folder last contained all records of the cluster. The peer read this

@@ -93,11 +93,11 @@ func (l *list) setCondition(p *peer, update Claim) {
 	l.markChanged(l.entries[c.ID])
 }
 
-// setFinalCondition stores the state of the child that a holder has reported when releasing its lease. The
-// claim is removed right afterwards.
+// setFinalCondition stores the Condition that a holder has sent with the release of its lease. The caller then
+// removes the claim.
 //
-// Unlike setCondition, it does not update peer.load. The only condition that affects the load is
-// ReasonFinished, and the holder has already reported that condition in an earlier message.
+// Unlike setCondition, setFinalCondition need not update peer.load. A Condition changes the load only by saying
+// that the child has finished, and a holder has already reported that before it releases the lease.
 func (l *list) setFinalCondition(c *claim, condition highlander.Condition) { c.Condition = condition }
 
 // grant gives a claim a new token, which turns a waiting claim into a lease. The token is higher than every
@@ -112,11 +112,13 @@ func (l *list) grant(c *claim, recordedToken uint64, clk clock) {
 	c.update(func() { c.Token, c.needsNewToken = l.topToken, false })
 }
 
-// markForNewToken sets needsNewToken on each lease whose id another coordinator may have granted meanwhile.
-// groupsMeet is true when a netsplit heals, and all leases are then affected. Otherwise only the leases of
-// stalled nodes are affected. A stalled node has left its group, so its peer.group is empty.
+// markForNewToken sets needsNewToken on each lease whose id another coordinator may have granted too, possibly
+// with a higher token. groupsMeet is true when a netsplit heals, and all leases are then marked. Otherwise only
+// the leases of nodes that have stalled are marked, because those nodes may have been timed out during the
+// stall.
 func (l *list) markForNewToken(peers []*peer, groupsMeet bool) {
 	for _, p := range peers {
+		// A node that has stalled is in no group.
 		if !groupsMeet && p.group != "" {
 			continue
 		}
@@ -129,9 +131,9 @@ func (l *list) markForNewToken(peers []*peer, groupsMeet bool) {
 	}
 }
 
-// noteRecordedToken is called when a record of an id has arrived from another node. token is the highest
-// token now recorded for the id. If the holder's token is lower, the holder's saves and fenced writes could
-// be rejected as outdated. So the entry is marked as changed, and Node.decide then gives the holder a new
+// noteRecordedToken handles a record of an id that has arrived from another node. token is the highest token now
+// recorded for the id. A holder with a lower token needs a new token, or its saves and fenced writes could be
+// rejected as outdated. noteRecordedToken then marks the entry as changed, so that Node.decide issues the new
 // token.
 func (l *list) noteRecordedToken(id string, token uint64) {
 	if holder := l.holderOf(id); holder != nil && holder.Token < token {

@@ -14,8 +14,8 @@ func (n *Node) Acquire(id, meta string) uint64 {
 func (n *Node) AcquireWith(id string, opts highlander.AcquireOptions) uint64 {
 	c := n.claims.add(Claim{
 		ID: id, Meta: opts.Meta, Since: n.Clock(), Placement: opts.Placement, StopWithin: opts.StopWithin,
-		// Do not send the claim until this node reaches its quorum. The coordinator may be configured with a
-		// lower quorum, and would then grant the id. The lease would lapse at once, the node would claim the id
+		// Withhold the claim while this node is below its quorum. A coordinator that is configured with a lower
+		// quorum could otherwise grant the id. The lease would lapse at once, this node would claim the id
 		// again, and the cycle would repeat.
 		withheld: !n.quorum.isReached(),
 	})
@@ -71,7 +71,7 @@ func (n *Node) Pin(number uint64) bool {
 	return true
 }
 
-// Unpin lets placement move a lease of this node again: see hooks.Pinner.
+// Unpin undoes Pin, so that the rebalancer may move the lease again.
 func (n *Node) Unpin(number uint64) {
 	if n.claims.setPinned(number, false) {
 		n.submitCondition(number)
@@ -94,8 +94,8 @@ func (n *Node) submitCondition(number uint64) {
 func (n *Node) applyDecision(decision Claim) {
 	switch number := decision.Number; {
 	case !n.claims.has(number):
-		// This node released the claim while the decision was in flight. Ignore the decision: the coordinator
-		// will learn of the release.
+		// This node released the claim while the decision was in flight. The coordinator removes the claim when
+		// the release arrives, so the decision needs no answer.
 	case decision.Over:
 		n.ready.Lost = append(n.ready.Lost, n.claims.remove(number))
 		n.failRequests(number, highlander.ErrConflict)

@@ -37,9 +37,11 @@ func (n *Node) awaitWrite(id string, save waitingSave) {
 }
 
 // continueSave takes the next step of a save after this node's disk write has succeeded, failed or timed out.
-// err is the error of the write. If this node is the holder, err becomes the result of the save. The
-// coordinator and the followers ignore err and report the save as stored, because the holder writes the save to
-// its own disk too (rule Bad disk).
+// err is the error of the write.
+//
+// On the holder, err becomes the result of the save. The coordinator and the followers ignore err and report the
+// save as stored, so that one bad disk cannot stop the cluster (rule Bad disk). The holder still writes the save
+// to its own disk.
 func (n *Node) continueSave(save waitingSave, err error) {
 	switch save := save.(type) {
 	case followerCopy:
@@ -88,10 +90,12 @@ func (n *Node) state() NodeState {
 	return NodeState{Clock: max(n.Clock(), int64(n.list.topToken)), Others: n.otherFolders(), Synced: n.syncMark()}
 }
 
-// syncMark returns the SyncMark to write once all records of the table are on disk. The mark declares the state
-// folder up to date, so syncMark returns the zero mark if this node could be missing a save. That is the case
-// while the node waits for other state folders, does not reach its quorum, or has not received the
-// coordinator's checkpoints.
+// syncMark returns the SyncMark to write once all records of the table are on disk. A mark declares the state
+// folder up to date. So syncMark returns the zero mark whenever the table could lack a save:
+//
+//   - This node is still waiting for other state folders.
+//   - This node does not reach its quorum.
+//   - This node has not received the coordinator's checkpoints.
 func (n *Node) syncMark() SyncMark {
 	if !n.resumption.done || !n.quorum.isReached() || !n.HasCheckpoints() {
 		return SyncMark{}
@@ -99,7 +103,7 @@ func (n *Node) syncMark() SyncMark {
 	return SyncMark{At: n.Clock(), Checkpoints: len(n.table.checkpoints), Quorum: majorityQuorum(&n.members)}
 }
 
-// Written reports the result of the most recent Ready.Write.
+// Written tells this node the result of the most recent Ready.Write.
 func (n *Node) Written(result WriteResult) {
 	for _, w := range n.folder.endWrite(result, n.clock.now) {
 		n.continueSave(w.save, n.folder.saveError(result.Records[w.id]))

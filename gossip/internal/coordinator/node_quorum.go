@@ -89,20 +89,20 @@ func (n *Node) refreshContacts() {
 	}
 }
 
-// confirmContacts decides which outsiders' leases have lapsed. It also sets outsiders.completeSince, the time
-// after which no node can have had a quorum without this side knowing of that node. It sends both results to
-// the followers. Call it only on a coordinator whose list is complete.
+// confirmContacts decides which outsiders' leases have lapsed, and sets outsiders.completeSince. It sends both
+// results to the followers. Call it only on a coordinator whose list is complete.
 //
-// A follower cannot decide these things itself. A peer that answers the follower's pings might also answer the
-// pings of a holder that the follower does not know, and so extend that holder's leases.
+// A follower cannot derive these results from its own pings. A peer that answers the follower may also be
+// answering a holder that only this peer knows, and so be extending that holder's leases. The coordinator learns
+// of such a holder from the peer's Hello.
 func (n *Node) confirmContacts() {
 	if !n.quorum.isRequired() {
 		return
 	}
 	for _, p := range n.members.peers {
-		// The list counts as complete without the claims of a slow peer (rule Skip slow), so a peer whose
-		// claims are still awaited here is slow. It has not sent the Hello that says when it last answered an
-		// outsider's ping. Assume that it kept answering the outsiders until its last contact with this node.
+		// The list is complete, so only a slow peer can still owe its claims (rule Skip slow). Without a Hello
+		// from that peer, this node does not know when the peer last answered an outsider. Assume that the peer
+		// did so until its last contact with this node.
 		if n.members.awaitsClaims(p) {
 			n.outsiders.noteSlow(n.members.lastContact(p))
 		}
@@ -121,9 +121,9 @@ func (n *Node) confirmContacts() {
 	}
 }
 
-// contacts builds the report for Message.Contacts, or returns nil if no quorum is configured. For each
-// outsider, the report says when any node of this side last heard from it. For each of the given peers, it
-// says when this node last heard from it.
+// contacts builds the report for Message.Contacts, or returns nil if no quorum is configured. The report
+// contains each outsider's last contact with any node of this side, and each given peer's last contact with this
+// node.
 func (n *Node) contacts(peers []*peer) *Contacts {
 	if !n.quorum.isRequired() {
 		return nil

@@ -5,39 +5,42 @@ import (
 	"time"
 )
 
-// maxUnknownStop limits how long the coordinator waits for a child to stop on a host that no node of this side
-// has met. A child may be configured with unlimited time to stop, and without this limit its id would never be
-// granted.
+// maxUnknownStop limits the time to stop that a grant allows for a possible holder that this side has never
+// heard of. A child may be configured with unlimited time to stop. Without this limit, its id would never be
+// granted while such a holder cannot be ruled out.
 const maxUnknownStop = 5 * time.Minute
 
 // outsiders decides how long the coordinator must delay a grant if a quorum is configured. During a netsplit,
-// the child of a free id may still run on an outsider, a node on the other side. In this file, "this side"
-// means this node and the nodes that the netsplit has not separated from it.
+// the child of a free id may still run on an outsider, a node on the other side.
 //
 // An outsider keeps its leases only while a quorum of hosts answers its pings. Any two quorums share a host,
 // so the outsider needs answers from this side. Its leases therefore lapse at most one time-out after its last
 // contact with any node of this side. It is not enough to know its last contact with the coordinator: on a
 // flapping link, a follower may have answered seconds later (rule Last contact).
 //
-// The nodes pass their contact times on to each other, so that the times survive a rolling deploy. Where a time
-// is unknown, they assume the worst case (rule Assume the worst). A peer that has ended is assumed to have
-// answered the outsiders until its end. A peer that has timed out is assumed to have answered them until its
-// last contact with this node. After all nodes of this side have restarted, they know nothing about the absent
-// hosts. Those hosts are assumed to have had a quorum until this side reached its own quorum.
+// The nodes pass their contact times on to each other, so that the times are not lost when a rolling deploy
+// replaces the nodes. Where a time is unknown, the nodes assume the worst case (rule Assume the worst):
+//
+//   - A peer that has ended answered the outsiders until its end.
+//   - A peer that has timed out answered the outsiders until its last contact with this node.
+//   - If all nodes of this side have restarted, they know nothing about the hosts outside this side. Those
+//     hosts had a quorum until this side reached its own quorum.
 type outsiders struct {
 	timeout time.Duration // PeerTimeout, except in tests
 
 	known []outsider // each name appears once
 
-	// lostAt is the latest time at which a peer that is now gone may have answered a ping. That peer can no
-	// longer report whom it answered. So if another node times out later, its last contact is taken to be no
-	// earlier than lostAt.
+	// lostAt is the latest time at which a peer that is now gone may have answered a ping. That ping may have
+	// come from any node, and the peer can no longer report from which. So when a node becomes an outsider by
+	// timing out, add assumes that it had a contact at lostAt.
 	lostAt time.Duration
 
-	// completeSince is the time since which no unknown node can reach a quorum. An unknown node is one that
-	// this side has never heard of, so it is neither a peer nor an outsider. Such a node may have extended its
-	// leases until completeSince, and grants must wait for those leases to expire. The value is the constant
-	// never while an unknown node might still reach a quorum: at the start, and after this node was cut off.
+	// completeSince is the time from which this side has known of every node that can reach a quorum. Until
+	// then, a node that is neither a peer nor an outsider may have extended its leases. Grants must wait for
+	// those leases to expire.
+	//
+	// completeSince is set to never when this node starts and when it is cut off, because this node cannot rule
+	// out an unknown holder then.
 	completeSince time.Duration
 
 	// sharedAt is when tryShare last allowed the coordinator to send Message.Contacts to its followers.
@@ -52,8 +55,8 @@ type outsider struct {
 	hasLapsed  bool          // the coordinator has confirmed that a whole time-out has passed since contactAt
 
 	// otherGroupUntil is the latest time at which the outsider may have followed another coordinator. That
-	// coordinator may have granted it leases that this node does not know of. The value is longAgo if the
-	// outsider was in the group that this node coordinates at each of its contacts.
+	// coordinator may have granted the outsider leases that this node does not know of. The value is longAgo if
+	// the outsider is only known to have followed this node.
 	otherGroupUntil time.Duration
 }
 
@@ -93,15 +96,15 @@ func (out *outsiders) add(p *peer, contactAt time.Duration, wasFollower bool, no
 	out.getOrAdd(p.Name, p.Addr, now).noteContact(max(contactAt, out.lostAt), wasFollower)
 }
 
-// noteLost handles a peer that has ended or timed out, and so can no longer report when it last answered an
-// outsider's ping. The peer is assumed to have answered the outsiders until contactAt.
-//
-// This assumption postpones the take-over of the outsiders' ids, so a series of short-lived processes could
-// postpone it forever. To prevent that, noteLost leaves an outsider unchanged if p arrived only after that
-// outsider was recorded, and another node is still present on p's host.
+// noteLost handles a peer p that has ended or timed out. p can no longer report when it last answered an
+// outsider's ping, so noteLost assumes that p answered the outsiders until contactAt. wasLastOfHost is true if
+// no other node of p's host is present.
 func (out *outsiders) noteLost(p *peer, contactAt time.Duration, wasLastOfHost bool) {
 	out.lostAt = max(out.lostAt, contactAt)
 	for i := range out.known {
+		// Each assumed contact postpones the grant of the outsider's ids. A series of short-lived processes on
+		// one host could thus postpone it forever. So ignore p if it arrived after the outsider was recorded,
+		// unless p was the last node of its host.
 		if o := &out.known[i]; !o.hasLapsed && (wasLastOfHost || p.arrivedAt <= o.since) {
 			o.noteContact(contactAt, o.otherGroupUntil == longAgo)
 		}
@@ -111,10 +114,11 @@ func (out *outsiders) noteLost(p *peer, contactAt time.Duration, wasLastOfHost b
 // noteSlow handles a slow peer, which cannot report when it last answered an outsider's ping. The peer is
 // assumed to have answered the outsiders until contactAt, its last contact with this node.
 //
-// The peer may in fact still be answering them, because a peer behind a proxy also looks slow when it is cut
-// off from this node. The assumption is safe even then. It delays grants for at least one time-out after
-// contactAt, and by then the peer's last answer is too old to count for this node's quorum. So the grants
-// proceed only if this node has a quorum without the peer.
+// The peer may in fact be cut off from this node, and still be answering the outsiders. It then looks slow if a
+// proxy accepts connections on its behalf. The assumption is safe in that case too. Grants wait for at least one
+// time-out after contactAt, and by then the peer no longer counts for this node's quorum. If this node still has
+// a quorum, that quorum does not include the peer, so the outsiders need answers from another host of this side
+// as well.
 func (out *outsiders) noteSlow(contactAt time.Duration) {
 	for i := range out.known {
 		if o := &out.known[i]; !o.hasLapsed {
@@ -124,17 +128,19 @@ func (out *outsiders) noteSlow(contactAt time.Duration) {
 }
 
 // confirmLapses sets hasLapsed for each outsider that no node of this side has heard from for a whole time-out.
-// Call it only on a coordinator that reaches its quorum. The contact times must be up to date: every follower
-// must have reported its times in a new Hello, which Node.refreshContacts requests. A slow follower cannot
-// report, so call noteSlow for it first.
+//
+// Call it only on a coordinator that reaches its quorum, and only when the contact times are up to date. They
+// are up to date once each follower has sent the Hello that Node.refreshContacts requests. For a slow follower,
+// which cannot send a Hello, call noteSlow instead of waiting.
 func (out *outsiders) confirmLapses(now time.Duration) {
 	for i, o := range out.known {
 		out.known[i].hasLapsed = o.contactAt+out.timeout <= now
 	}
 }
 
-// adoptLapses runs on a follower, and copies each outsider's hasLapsed from the coordinator's report r. An
-// outsider that is not in the report may still be following the coordinator, so its hasLapsed becomes false.
+// adoptLapses runs on a follower, and copies each outsider's hasLapsed from the coordinator's report r. The
+// report omits an outsider that the coordinator has not timed out. That outsider may still have a quorum, so its
+// hasLapsed becomes false.
 func (out *outsiders) adoptLapses(r *Contacts) {
 	for i, o := range out.known {
 		out.known[i].hasLapsed = r.find(o.name).HasLapsed
@@ -159,12 +165,12 @@ func (out *outsiders) noteEnded(name string) (wasKnown bool) {
 	return len(out.known) < before
 }
 
-// noteCutOff records that this node may have been cut off from the cluster. From now on, nodes that it has
-// never heard of might reach a quorum and hold leases.
+// noteCutOff records that this node may have been cut off from the cluster. Nodes may then join the other side
+// and get leases there without this node hearing of them, so noteCutOff resets completeSince.
 func (out *outsiders) noteCutOff() { out.completeSince = never }
 
-// noteComplete records that, since the given time, a node that this side has never heard of cannot have reached
-// a quorum. If an earlier time is already recorded, noteComplete keeps it.
+// noteComplete records that this side has known of every node that can reach a quorum since the given time. If
+// completeSince is already earlier, it stays unchanged.
 func (out *outsiders) noteComplete(since time.Duration) {
 	if since < out.completeSince {
 		out.completeSince, out.sharedAt = since, longAgo
@@ -172,8 +178,8 @@ func (out *outsiders) noteComplete(since time.Duration) {
 }
 
 // tryShare reports whether the coordinator should send Message.Contacts to the followers now, and if so records
-// the time. The message is due at once when noteComplete has changed completeSince. After that it is due once
-// per time-out, because a follower discards its copy of completeSince when it is cut off.
+// the time. The message is due at once when noteComplete has changed completeSince. It is also repeated once per
+// time-out, because a follower that was cut off has reset its completeSince and needs the value again.
 func (out *outsiders) tryShare(now time.Duration) bool {
 	if now-out.sharedAt < out.timeout {
 		return false
@@ -198,9 +204,9 @@ func (out *outsiders) report(clk clock) *Contacts {
 	return r
 }
 
-// mergeReport merges the report r, in which another node says when it last heard from each node. Each node in r
-// becomes an outsider, unless it is still a member or is known to have ended. isOwnGroup is true if the sender
-// of r is in the group that this node coordinates.
+// mergeReport merges the contact times in r, the report of another node. Each node that r names becomes an
+// outsider, except for members and for nodes that are known to have ended. isOwnGroup is true if the sender of r
+// is in the group that this node coordinates.
 func (out *outsiders) mergeReport(r *Contacts, isOwnGroup bool, m *members, q *quorum, clk clock) {
 	for _, c := range r.Nodes {
 		if !m.accountsFor(c.Name, c.Addr) {
@@ -208,16 +214,15 @@ func (out *outsiders) mergeReport(r *Contacts, isOwnGroup bool, m *members, q *q
 		}
 	}
 
-	// With CompleteSince, the sender asserts that no node unknown to this side can reach a quorum. Do not
-	// believe that while this side has too few hosts for a quorum. This side may be cut off, and the sender may
-	// not have noticed yet.
+	// Ignore the sender's CompleteSince while this side has too few hosts for a quorum. This side may be cut
+	// off, so that nodes it has never heard of can reach a quorum. The sender may not have noticed the netsplit
+	// yet.
 	if r.CompleteSince != 0 && q.isPossibleAmong(m) {
 		out.noteComplete(clk.toLocal(r.CompleteSince))
 	}
 }
 
-// receiveFromCoordinator runs on a follower. It updates the outsiders and completeSince from a message of the
-// coordinator.
+// receiveFromCoordinator updates a follower's outsiders and completeSince from a message of the coordinator.
 func (out *outsiders) receiveFromCoordinator(msg Message, m *members, q *quorum, clk clock) {
 	switch {
 	case msg.Contacts != nil:
@@ -225,17 +230,17 @@ func (out *outsiders) receiveFromCoordinator(msg Message, m *members, q *quorum,
 		out.adoptLapses(msg.Contacts)
 	case msg.Group != "" && q.isPossibleAmong(m):
 		// A coordinator of release 0.5 does not send Contacts, and so never reports completeSince. But it
-		// announces its group only after it has received the claims of all nodes. So use the time of that
-		// announcement as completeSince.
+		// announces its group only after it has received the claims of all nodes, which is when a newer
+		// coordinator sets completeSince. So use the time of the announcement instead.
 		out.noteComplete(clk.now)
 	}
 }
 
-// lastLapse returns the most recent time at which some outsider's leases should have lapsed, one time-out after
-// its contactAt. It returns longAgo if that time has not come yet for any outsider.
+// lastLapse returns the latest expected lapse that is not in the future, or longAgo if there is none. An
+// outsider's leases are expected to lapse one time-out after its contactAt.
 //
-// The lapse is not certain yet, because a follower may have answered the outsider after contactAt. The
-// coordinator can confirm it only when each follower has sent a Hello after the returned time.
+// The leases may in fact last longer, because a follower may have answered the outsider after contactAt. The
+// coordinator can confirm the lapse only when each follower has sent a Hello after the returned time.
 func (out *outsiders) lastLapse(now time.Duration) time.Duration {
 	last := longAgo
 	for _, o := range out.known {
@@ -256,15 +261,18 @@ type vacancy struct {
 // stoppedBy returns the time by which the child of the free id that v describes must have stopped on all nodes
 // outside this side. Call it only while this node reaches its quorum.
 func (out *outsiders) stoppedBy(v vacancy, now time.Duration) time.Duration {
-	// Another coordinator may have granted the id without this node learning of it. mayBeUnrecorded reports
-	// whether such a lease can still exist, if that coordinator was active until the given time. It cannot if
-	// the id's previous lease is known to have ended more than the margin after that time.
+	// mayBeUnrecorded reports whether a node outside this side may hold the id under a lease that is missing
+	// from the id's record. until is the latest time at which that node may have followed another coordinator,
+	// which could have granted such a lease.
+	//
+	// No such lease exists if the id was still held on this side after that time plus the margin, because a
+	// coordinator does not grant an id that may be held elsewhere.
 	mayBeUnrecorded := func(until time.Duration) bool { return until != longAgo && v.since <= until+out.margin() }
 	wait := out.timeout + out.margin()
 
-	// A node that this side has never heard of may have extended a lease until completeSince. While the
-	// coordinator waits for claims, completeSince can still be the constant never. Node.Wait calls this method
-	// even then, so use now as the upper limit.
+	// A node that this side has never heard of may have extended a lease until completeSince. Node.Wait may call
+	// this method before completeSince has been determined, while it is still set to never. Use now in that
+	// case.
 	stopped := longAgo
 	if complete := min(out.completeSince, now); mayBeUnrecorded(complete) {
 		stopped = complete + wait + min(v.stopWithin, maxUnknownStop)

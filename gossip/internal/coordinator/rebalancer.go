@@ -26,10 +26,13 @@ const (
 // PreemptAfter.
 //
 // It works in passes. A pass starts only after something has changed, or at a time that an earlier pass has
-// scheduled, for example when a claim will have waited for PreemptAfter. A pass first scans the ids that use
-// these options. It then starts the moves: first those to a node with a higher priority, and then those that
-// relieve the node with the highest load. Both steps are split over several rounds of background work, so that
-// they do not delay a hand-over.
+// scheduled, for example when a claim will have waited for PreemptAfter. A pass has two steps:
+//
+//  1. It scans the ids that use these options.
+//  2. It starts the moves: first those to a node with a higher priority, and then those that relieve the node
+//     with the highest load.
+//
+// Both steps are split over several rounds, so that they do not delay a grant.
 type rebalancer struct {
 	// watched contains the entries that the next pass will scan. A pass moves them all to unscanned, and puts
 	// each entry back when it scans it.
@@ -76,8 +79,10 @@ func (r *rebalancer) noteChange(e *entry) {
 }
 
 // noteRelease handles the release of the lease c. If the id had recently moved to c's node and its child has
-// failed there, noteRelease records a failed move for that node. The rebalancer then moves fewer ids to the
-// node for a while. Call noteRelease before the release is recorded in the history.
+// failed there, noteRelease records a failed move for that node. The rebalancer then moves fewer ids to the node
+// for a while.
+//
+// noteRelease looks up how the previous lease ended, so call it before this release is added to the history.
 func (r *rebalancer) noteRelease(c *claim, l *list, h *history, clk clock) {
 	end := highlander.LeaseEnd{Time: time.Unix(0, clk.cluster()), Reason: c.Condition.Reason}
 	earlier := func() []highlander.LeaseEnd { return h.ends(c.ID, l.holderOf(c.ID)) }
@@ -131,8 +136,9 @@ func (r *rebalancer) scan(e *entry, nodesChangedAt time.Duration, clk clock) {
 	isOnProbation := holder != nil && holder.probationEnd != 0
 	if isOnProbation && r.isDue(clk.toLocal(holder.probationEnd), clk.now) {
 		holder.setProbation(0, clk)
-		// The end of the probation changes the load of the holder's node, so the ids scanned earlier need
-		// another pass.
+		// After a recent failure of its child, a lease is on probation, and is balanced separately from the
+		// healthy leases. This lease now counts as healthy, which changes the load of its node. So the ids
+		// scanned earlier need another pass.
 		r.passAt = 0
 	}
 
@@ -169,9 +175,11 @@ func (r *rebalancer) takeCandidate() *entry {
 	return e
 }
 
-// target returns the waiting claim to which an id should move now, or nil. preempts is true if the reason is
-// that claim's priority rather than the load. A claim must wait for some time before it qualifies, so target
-// also schedules a pass for the end of that wait.
+// target returns the waiting claim to which an id should move now, or nil. The second result is true if the id
+// should move because that claim has a higher priority, and false if it should move to balance the load.
+//
+// A claim qualifies only after it has waited for some time. If that time is not over yet, target schedules a
+// pass for its end.
 func (r *rebalancer) target(e *entry, nodesChangedAt time.Duration, clk clock) (to *claim, preempts bool) {
 	holder := e.holder()
 	if holder == nil || !holder.isMovable() || e.movesTo != "" {
@@ -182,8 +190,8 @@ func (r *rebalancer) target(e *entry, nodesChangedAt time.Duration, clk clock) (
 		return nil, false
 	}
 
-	// A claim may rank last for a limited time, for example after a failure. Schedule a pass for the end of
-	// that time, when the order of the claims may change.
+	// A claim can be last in line for a limited time, for example after the child has failed on its node. The
+	// order of the claims may change when that time ends, so schedule a pass for then.
 	for _, c := range e.claims {
 		if !c.isLease() && c.rank(clk).Last {
 			r.schedulePass(c.candidate(clk).LastUntil(), clk.now)
@@ -200,11 +208,13 @@ func (r *rebalancer) target(e *entry, nodesChangedAt time.Duration, clk clock) (
 	}), false
 }
 
-// improvesBalance reports whether moving the holder's lease to dest would make the load more even. That
-// requires the holder's node to have at least two more spread ids than dest.
+// improvesBalance reports whether moving the holder's lease to dest would make the load more even. A node's load
+// is the number of its leases with the option Spread. The load of the holder's node must exceed dest's load by
+// at least two.
 //
-// An id whose child recently failed after moving to dest still counts as load on dest. Otherwise a node on
-// which every child fails would stay empty, and would attract one healthy id after another.
+// If a child has recently failed after its id moved to dest, that id still counts as load on dest. Otherwise a
+// node on which every child fails would always have the lowest load, and one working child after another would
+// be moved there.
 func (r *rebalancer) improvesBalance(dest *peer, holder *claim, now time.Duration) bool {
 	failed, fallsAt := dest.failedMoves.Load(now)
 	if failed > 0 {

@@ -17,16 +17,18 @@ type ownRequests struct {
 	lastSeq uint64 // the Seq of the newest request
 }
 
-// leaseRequests holds the pending requests of one lease, and its latest checkpoint in each slot.
+// leaseRequests holds the pending requests of one lease, and its latest checkpoints. An id can have one
+// checkpoint in each hooks.Slot.
 type leaseRequests struct {
 	pending []Request // sorted in the order in which they must be sent to the coordinator
 	latest  [hooks.NumSlots]ownCheckpoint
 }
 
 // ownCheckpoint is a holder's copy of one of its checkpoints: the data that it last saved or, if it has not
-// saved yet, the data that it first loaded. The holder saves this data again when its lease gets a new token.
+// saved yet, the data that it first loaded. When its lease gets a new token, the holder saves this data again,
+// to replace what a holder on the other side of a netsplit may have saved (rule Save again).
 type ownCheckpoint struct {
-	seq  uint64 // the Seq of that save or load; zero if the lease has not used the slot
+	seq  uint64 // the Seq of the request that saved or loaded data; zero if there was no such request
 	data []byte
 }
 
