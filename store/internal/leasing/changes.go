@@ -22,8 +22,8 @@ type Changes struct {
 	TokenFloor uint64        // new tokens must exceed this value, which comes from store.TokenFloor
 }
 
-// withMissing extends a snapshot with an empty record for each key that this node knows but the snapshot
-// lacks. The caller then handles those keys like any other deletion.
+// withMissing adds to a snapshot a deletion for each record that this node knows but the snapshot lacks. A
+// deletion is a Record that has only a key.
 func withMissing(records []Record, sessions *sessionTable, ids idTable) []Record {
 	present := make(map[string]bool, len(records))
 	for _, r := range records {
@@ -50,12 +50,12 @@ func withMissing(records []Record, sessions *sessionTable, ids idTable) []Record
 // revealLostWrites reports whether any of the records is older than the version that this node has already
 // seen, which means that the server has lost writes.
 //
-// In a snapshot, it checks both ids and sessions. In a list of changes, it checks only sessions, because an
-// id's record may have been reverted by hand. Such an edit pauses only that id (rule Doubt).
+// In a snapshot, it checks both ids and sessions. In a list of changes, it checks only sessions. An older id
+// record in such a list is treated as a manual edit, which pauses only that id (rule Doubt).
 func revealLostWrites(records []Record, isSnapshot bool, sessions *sessionTable, ids idTable) bool {
 	return slices.ContainsFunc(records, func(r Record) bool {
-		// In a list of changes, skip a session that has no node name. It is a placeholder for a deleted
-		// session (rule Missing). Its Beat restarts at 1, so it looks outdated even if no write was lost.
+		// A session without a node name is a placeholder for a deleted session (rule Missing). Its Beat is 1,
+		// so it looks older than the deleted session even if no write was lost.
 		isNodesSession := r.isSession() && r.session.Node != ""
 		return (isSnapshot || isNodesSession) && r.isOutdated(sessions, ids)
 	})
@@ -64,7 +64,8 @@ func revealLostWrites(records []Record, isSnapshot bool, sessions *sessionTable,
 // isOutdated reports whether r is older than the version of the record that this node has already seen, as
 // happens when a backup is restored.
 func (r Record) isOutdated(sessions *sessionTable, ids idTable) bool {
-	if r.revision == "" || r.unreadable != nil { // a deletion or a manual edit does not imply lost writes
+	// A deleted or unreadable record is no evidence of lost writes, because it may have been edited by hand.
+	if r.revision == "" || r.unreadable != nil {
 		return false
 	}
 	if s := sessions.byKey[r.key]; s != nil {

@@ -54,10 +54,10 @@ func (c contender) rankChangesAt(id *idState) Instant {
 func (c contender) turnFor(id *idState, notBefore Instant) Instant {
 	from, turn := max(notBefore, id.changedAt), c.sessions.turn(&id.stored, c.self, id.heir, id.Token)
 
-	// The wait normally restarts whenever the holder's session changes, even by a renewal. A resting node's
-	// wait can be longer than the time between two renewals, so it might never finish. A resting node
-	// therefore restarts its wait only when the id's record changes, or when the session of the holder or
-	// heir ends.
+	// A turn is normally counted from the last change of the id's record or of the holder's session. A
+	// resting node's turn can be longer than the time between two renewals of the holder, so it might never
+	// come. A resting node therefore ignores renewals. It counts from the last change of the id's record, or
+	// from when the session of the holder or heir ended.
 	if c.restingCrowd.exists() {
 		wait := c.restingCrowd.turn(id.hash ^ c.self.hash ^ id.Token)
 		return max(from, endedAt(id.holder), endedAt(id.heir)).Add(turn + wait)
@@ -69,8 +69,8 @@ func (c contender) turnFor(id *idState, notBefore Instant) Instant {
 }
 
 // create implements rule Missing. A missing record does not prove that the id is free, because the record of
-// a running lease may have been deleted. So the node first creates the record without a holder, which gives a
-// node that still holds the lease time to restore the record.
+// a running lease may have been deleted. So this node first creates the record without a holder, and takes
+// the id only in a later write. A node that still holds the lease can restore the record before that write.
 func (c contender) create(id *idState) plan {
 	return writeAt(c.turnFor(id, id.changedAt), idValue{Token: firstToken})
 }
@@ -107,9 +107,10 @@ func (c contender) asHeir(id *idState) idValue {
 }
 
 // resign plans to remove this node as the heir of an id that it no longer waits for, so that another node can
-// become the heir. If an operator has requested a move, this node stays the heir. It is then about to receive
-// the id, and will release the id in turn.
+// become the heir.
 func (c contender) resign(id *idState) plan {
+	// Stay the heir during an operator's move, because the holder is about to write the record. This node
+	// will receive the id, and will then release it.
 	if id.heir != c.self || id.isMovingByOperator() {
 		return waitUntil(Never)
 	}
@@ -137,9 +138,9 @@ func (c contender) takesAt(id *idState, notBefore, reconnectDeadline Instant) In
 	isSpread, followsOutage := id.waiting[0].Placement.Spread, reconnectDeadline != 0
 	at := c.turnFor(id, notBefore)
 
-	// After an outage, a spread id should return to its last holder, so that node does not give the heir a
-	// head start. If the heir has a better rank, the check of awaitsBetterNode below still lets the heir go
-	// first.
+	// After an outage, a spread id should return to its last holder. If this node was that holder, it does
+	// not give the heir a head start. An heir with a better rank still goes first, because of
+	// awaitsBetterNode below.
 	if takesBack := isSpread && followsOutage && id.wasLastHeldBy(c.node); !takesBack {
 		at = at.Add(c.headStart(id))
 	}
@@ -177,9 +178,10 @@ func (c contender) awaitsBetterNode(id *idState) bool {
 	betterHolder := mayReturn(id.holder) && id.HolderRank.Regains(own)
 	switch {
 	case id.wasLastHeldBy(c.node):
-		// This node was the last holder, so the other nodes are waiting for it. They cannot know whether its
-		// child failed during the outage, so ignore such a failure here too. Otherwise the nodes would wait
-		// for each other until the deadline, and the first node to reconnect would get all ids.
+		// If this node's child failed during the outage, this node now ranks last and would wait for the
+		// heir. But the record does not show the failure, so the heir may be waiting for this node, the last
+		// holder. Both would wait until their reconnectDeadline (see takesAt). The first node to reconnect
+		// has the earliest deadline, and would get all ids. So rank this node as if its child had not failed.
 		own.Last, own.Failed = false, false
 	case id.holder == nil:
 		betterHolder = own.Spread

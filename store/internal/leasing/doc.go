@@ -19,6 +19,7 @@
 //   - claim: one call of [Node.Acquire]. It waits for a lease and then holds it.
 //   - token: the fencing token of a lease. It grows with each change of holder.
 //   - heir: the waiting node that an id's record names as the next holder.
+//   - hand-over: the change of an id's holder from one node to another.
 //   - live session: a session that is stored and is not marked as ended.
 //   - named session: a session that some id's record names as holder or heir.
 //   - defunct session: a session that this node knows to be over, even if it is not yet marked as ended. Its
@@ -31,6 +32,7 @@
 //   - roll call: a pause after the server may have lost writes. It ends early once every node has answered
 //     that its records are intact.
 //   - ride out: to keep leases during an outage without confirmed renewals. This is opt-in.
+//   - frozen: a process that is alive but does not run, for example because it is suspended.
 //   - crowd: a cluster of more than 30 nodes. Its nodes rest, which means that they renew rarely, while they
 //     are neither holder nor heir.
 //   - announce: to publish something, such as a roll call or a rest, in this node's session.
@@ -40,6 +42,7 @@
 //   - move: a request that the holder release an id to its heir. It comes from an operator or from placement.
 //   - placement: the policy that ranks the nodes for an id (package placement). It includes spreading, which
 //     balances the number of ids per node. A spread id is an id for which spreading is enabled.
+//   - round: one pass of spreading over the ids that this node waits for.
 //   - rank: how strongly placement prefers a node for an id (placement.Rank). It is based on the node's
 //     priority. A node that has just given the id up ranks last.
 //   - pinned lease: a lease that placement must not move for now.

@@ -18,7 +18,8 @@ type idState struct {
 
 	topToken uint64 // the highest token seen; exceeds Token if the record was deleted or reverted
 
-	// usedToken is the highest token that this node must not use for a new lease. It never exceeds topToken.
+	// usedToken is the highest token that this node considers used. A new lease needs a higher token.
+	// usedToken never exceeds topToken.
 	usedToken uint64
 
 	// tokenAfterForget is the token with which a forgotten id came back into use. The lease with that token
@@ -42,8 +43,8 @@ type idState struct {
 }
 
 // doubt pauses the id until the given instant if its record was deleted or reverted, because the real holder
-// may still be running its child (rule Doubt). It detects this when next, the newly reported value of the
-// record, shows a different lease without a higher token. Call doubt before applying next.
+// may still be running its child (rule Doubt). Such a record shows a different lease without a higher token.
+// The first argument is the newly reported value of the record. Call doubt before idState.apply.
 func (id *idState) doubt(next *idValue, lostWrites bool, until Instant) {
 	isSameLease := next.Holder == id.Holder && next.Token == id.Token
 	if isSameLease || next.Token > id.topToken {
@@ -52,8 +53,8 @@ func (id *idState) doubt(next *idValue, lostWrites bool, until Instant) {
 	id.useToken(id.topToken)
 
 	// Skip the pause in two cases. If the server has lost writes, a roll call already delays new leases, and
-	// usually ends sooner than this pause would. If next recreates a deleted record (rule Missing), the
-	// deletion has already paused the id.
+	// usually ends sooner than this pause would. If the new value recreates a deleted record (rule Missing),
+	// the deletion has already paused the id.
 	if isCreated := id.revision == "" && next.Token == firstToken; !lostWrites && !isCreated {
 		id.pausedUntil = until
 	}
@@ -66,8 +67,8 @@ func (id *idState) useToken(token uint64) { id.usedToken = token }
 // apply updates an id from its reported record. It also updates the sessions of the id's old and new holder
 // and heir. synced is false while this node applies its first snapshot.
 func (id *idState) apply(r Record, sessions *sessionTable, synced bool, now Instant) {
-	// Report an unreadable record only once, even if it keeps changing. A newer version of Highlander may
-	// rewrite the record often, and a report of each change would flood the log.
+	// Let Node.reportWait report the id again after a change, unless the record stays unreadable. A newer
+	// version of Highlander may rewrite the record often, and a report of each change would flood the log.
 	staysUnreadable := id.unreadable != nil && r.unreadable != nil
 	id.waitReported = id.waitReported && staysUnreadable
 	if id.Forgotten {
@@ -180,8 +181,9 @@ func (id *idState) topWriter() (token uint64) {
 // turnByLoad returns an extra delay before this node takes a spread id that has neither holder nor heir. The
 // delay lets nodes that hold fewer spread ids go first. The result is cached until the record changes.
 //
-// Differences of up to 10 % are ignored, so that nodes with similar loads are ordered only by their usual
-// turns. That order differs for each id, so a burst of new ids is shared among those nodes at once.
+// Nodes whose numbers of spread ids differ by up to 10 % count as equal, so only their usual turns order
+// them. The order of turns differs for each id. A burst of new ids is therefore shared among those nodes,
+// instead of all going to the node with the fewest ids.
 func (id *idState) turnByLoad(sessions *sessionTable, self *session) time.Duration {
 	if id.loadTurnKnown {
 		return id.loadTurn

@@ -56,8 +56,8 @@ func (n *Node) IsForgotten(name string) bool {
 func (n *Node) Members() []highlander.Member { return n.sessions.members() }
 
 // TakePeerChanges returns the nodes that have become peers (true) or stopped being peers (false) since the
-// last call. Another node is a peer while it has a live session, or while a live session announces that its
-// roll call is waiting for that node.
+// last call. Another node is a peer if it has a live session, or if the roll call in some live session names
+// it as not having answered.
 func (n *Node) TakePeerChanges() map[string]bool { return n.sessions.census.takePeerChanges() }
 
 // HasEnded reports whether the server stores a session of the named node that is marked as ended.
@@ -76,8 +76,8 @@ func (n *Node) Neighbour() string {
 func (n *Node) Inspect(last LastWrite) Inspection { return inspect(n.ids, n.liveness(), last) }
 
 // CanInspectIn returns how much longer the caller should wait before it calls Inspect. If a session's last
-// renewal has an old timestamp, either its node is dead or that node's clock is behind. Waiting for the next
-// renewal is the only way to tell.
+// renewal has an old timestamp, either its node is dead or that node's clock is behind. The wait gives such a
+// node time to renew again, so that Inspect does not mistake it for a dead node.
 func (n *Node) CanInspectIn() time.Duration { return n.liveness().probeTimeLeft() }
 
 // AreAllSilent reports whether live sessions exist but none of them is being renewed. In that case either all

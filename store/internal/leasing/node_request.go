@@ -90,9 +90,9 @@ func (n *Node) RequestMessage(name, text string, nonce uint32, previous Request)
 		return Request{}, fmt.Errorf("send to %q: %w", name, highlander.ErrNotHeld)
 	}
 
-	// If the record's message has changed since the previous attempt, report success. The new message may
-	// come from another sender, but it may have replaced this sender's message after that was stored. If
-	// senders retried in this case, two of them could keep overwriting each other, and the holder would
+	// If the record's message has changed since the previous attempt, report success, even if the new message
+	// is from another sender. The previous attempt may have been stored and then overwritten by that sender.
+	// If senders retried in this case, two of them could keep overwriting each other, and the holder would
 	// receive both messages many times.
 	if previous.isAttempt() && id.Message != previous.replaces && id.Message.Text != "" {
 		return Request{Token: id.Token, Stored: true}, nil

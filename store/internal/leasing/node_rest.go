@@ -29,9 +29,9 @@ func (n *Node) ReconnectWindow() time.Duration { return n.restingCrowd().loginWi
 func (n *Node) restEndsAt() Instant {
 	self, crowd := n.own.current, n.sessions.crowd
 
-	// Renew at once if this node has stopped resting, or if its stored session contains an old hint. Check
-	// the stored hint, not the last hint sent. The retry of a slow renewal can carry a new hint, and that
-	// hint is lost if the server stores the first attempt instead.
+	// Renew at once if this node has stopped resting, or if its stored session contains an old hint. Having
+	// sent the new hint is not enough. The hint may have been sent in the retry of a slow renewal, and the
+	// server may have stored the first attempt instead.
 	if !n.IsResting() || self.Hint != n.own.hint {
 		return n.now
 	}
@@ -43,9 +43,9 @@ func (n *Node) restEndsAt() Instant {
 		at = min(at, max(first, next))
 	}
 
-	// Retry an unconfirmed renewal without waiting for the rest to end. Also renew if no node has renewed
-	// since the watch started. Only a renewal shows that an outage is over, because a watch works even while
-	// the server refuses writes.
+	// Cut the rest short to retry an unconfirmed renewal. Also cut it short if the watch has not reported any
+	// node's renewal since it started. A watch works even while the server refuses writes, so this node needs
+	// a renewal to tell whether an outage is over.
 	_, isUnconfirmed := n.validity.awaitsRenewal()
 	if isUnconfirmed || n.recovery.confirmedAt < n.watch.syncedAt {
 		at = min(at, n.now)
@@ -58,7 +58,7 @@ func (n *Node) restEndsAt() Instant {
 
 // noteRenewalOfOther is called when the watch reports another node's renewal. A resting node rarely renews,
 // so it takes the renewals of other nodes as evidence that the server works. It ignores them while its own
-// renewal is unconfirmed.
+// renewal is unconfirmed, because they do not prove that its own writes reach the server.
 func (n *Node) noteRenewalOfOther() {
 	if _, isUnconfirmed := n.validity.awaitsRenewal(); n.IsResting() && !isUnconfirmed {
 		n.recovery.noteRenewal(n.now)

@@ -114,14 +114,13 @@ func (n *Node) confirmRenewal(beat uint64) {
 	n.ready.Renewed = true
 
 	if n.own.current.announcesRest() {
-		// If this node has sent retries of the confirmed renewal, stop waiting for them, because their
-		// compare-and-swap can no longer succeed. Otherwise the node would consider a renewal overdue until
-		// it next renews, which for a resting node is a long time.
+		// Stop waiting for any retries of the confirmed renewal, which can no longer succeed. A resting node
+		// does not renew again for a long time, and would consider the retries overdue until then.
 		n.validity.forgetSent()
 	}
 
-	// Request a check for sessions to expire or delete (see takeSweep), but not soon after an outage. At that
-	// time, most silent nodes are alive and about to renew.
+	// Request a check for sessions to expire or delete (see takeSweep). Skip it soon after an outage, when
+	// most silent nodes are alive and about to renew.
 	if !n.recovery.isRecent(n.now) {
 		n.sessions.requestSweep()
 	}
@@ -159,9 +158,9 @@ func (n *Node) handleWatchStart(changes Changes) {
 }
 
 // watchPauseEnd returns when a short pause that begins now should end. Such a pause follows each snapshot
-// (rule Pause), and each roll call that all nodes have answered. It gives every holder time to notice that
-// the record of its id is missing, and to restore that record. It includes the longest poll interval, because
-// a holder that polls notices later.
+// (rule Pause), and each roll call that all nodes have answered. The pause gives every holder time to notice
+// that its id's record is missing, and to restore the record. A holder whose watch polls notices later, so
+// the pause includes the longest poll interval.
 func (n *Node) watchPauseEnd() Instant {
 	return n.now.Add(watchPause + max(n.watch.delay, n.sessions.longestDelay()))
 }
@@ -206,8 +205,8 @@ func (n *Node) checkWatch() (next Instant) {
 	}
 	next, n.ready.WatchTimedOut = n.watch.check(since, n.now)
 
-	// A watch that times out before the first snapshot is evidence of an outage. A later timeout is not,
-	// because the watch may simply have had no changes to report.
+	// A working server always sends a snapshot, so a timeout before the first snapshot is evidence of an
+	// outage. A later timeout is not, because a watch also times out if no node writes for a while.
 	if n.ready.WatchTimedOut > 0 && !n.watch.synced {
 		n.recovery.noteFailure(n.now)
 	}

@@ -27,8 +27,8 @@ type pace struct {
 func (p *pace) noteRenewal(latency time.Duration) { p.last, p.previous = latency, p.last }
 
 // noteNewServer discards the measured latencies after a fail-over or a restart of the server, because they
-// may include the outage. If it kept them, this node would consider the new server slow and renew less often.
-// That would delay its answer to the roll call.
+// may include the outage. High latencies would make this node renew less often. A roll call follows such an
+// outage, and this node's answer is sent in its renewals, so the answer would be delayed.
 func (p *pace) noteNewServer() { p.last, p.previous = 0, 0 }
 
 // slowLatency returns the server's latency if the last two renewals were both slow, and otherwise zero. A
@@ -70,8 +70,8 @@ func (p *pace) announcedInterval() time.Duration {
 // slowestRenewInterval returns the longest time between two renewals on a slow server. It is a little longer
 // than the limit on a fast server (MaxRenewInterval), so that the server can work off its queue of writes.
 //
-// It must stay below TTL/3. A watch that reports nothing for that long is restarted, and "highlander status"
-// of older releases would consider the renewal overdue.
+// The interval must stay below TTL/3. Otherwise a watch with only these renewals to report would time out
+// (idleWatchTimeout), and "highlander status" of older releases would consider the renewal overdue.
 func slowestRenewInterval(ttl time.Duration) time.Duration { return ttl * 7 / 24 }
 
 // repeatInterval returns how long this node waits for the watch to confirm a write before it retries the
@@ -79,9 +79,10 @@ func slowestRenewInterval(ttl time.Duration) time.Duration { return ttl * 7 / 24
 func (p *pace) repeatInterval(isHolder bool) time.Duration {
 	expected := p.slowLatency()
 
-	// slowLatency needs two slow renewals, because a single one may just have spanned an outage. Here one is
-	// enough if it took longer than the renewal interval. The next renewal is then sent immediately and
-	// measures the latency again, so a wrong estimate is unlikely to last until the next outage.
+	// slowLatency ignores a single slow renewal, which may just have spanned an outage. Expecting that
+	// latency again would delay the retries in the next outage. But if the renewal took longer than the
+	// renewal interval, the next renewal is sent immediately and soon corrects a wrong estimate. So in that
+	// case, trust the single measurement.
 	if p.last >= max(p.renewInterval(isHolder), writeTimeout(p.ttl)) {
 		expected = p.last
 	}

@@ -19,14 +19,14 @@ type Death struct {
 	Closed bool // the node shut down cleanly, but could not mark its session as ended
 }
 
-// provedDeaths holds the deaths that were proved on this host, by node name. They cannot be kept in the
-// sessionTable alone, because the server may have lost a dead node's session. The proof is then still needed,
-// so that roll calls stop waiting for that node.
+// provedDeaths holds the deaths that were proved on this host, by node name. A proof lets roll calls stop
+// waiting for the dead node. Recording it in the sessionTable is not enough, because the server may have lost
+// the dead node's session.
 type provedDeaths map[string]Death
 
 // add records the death of a node. The argument peers contains the nodes that have a live session or still
-// have to answer a roll call. add forgets the earlier deaths of all other nodes, because those proofs are no
-// longer needed.
+// have to answer a roll call. add forgets the earlier deaths of nodes that are not in peers, because those
+// proofs are no longer needed.
 func (d provedDeaths) add(node string, death Death, peers map[string]int) {
 	maps.DeleteFunc(d, func(node string, _ Death) bool { return peers[node] == 0 })
 	d[node] = death
@@ -39,9 +39,9 @@ type proxyAnswer struct {
 	ended   sessionValue
 }
 
-// answers returns a proxyAnswer for each dead node that a roll call is waiting for, if the server has lost
-// that node's session. A session that is still stored does not need a proxyAnswer, because rule Expire ends
-// it.
+// answers returns a proxyAnswer for each dead node that a roll call is waiting for. It skips nodes whose
+// session is still stored, because rule Expire ends such a session, and a roll call does not wait for an
+// ended session.
 func (d provedDeaths) answers(sessions *sessionTable, clock clock) (answers []proxyAnswer) {
 	if len(d) == 0 || sessions.census.rollCalls == 0 {
 		return nil
@@ -73,9 +73,9 @@ const minRing = 4
 // with the lowest key. The slice is not sorted.
 type ring []*session
 
-// ringOf returns the ring. It contains all holders and heirs whose death store.DeathProver could prove, plus
-// enough other nodes to reach minRing. The remaining nodes stay out, because monitoring costs a connection
-// and their deaths do not block any id.
+// ringOf returns the ring. It contains all holders and heirs, plus enough other nodes to reach minRing. The
+// remaining nodes stay out, because monitoring costs a connection and their deaths do not block any id. A
+// session without a Process cannot be monitored, and stays out too.
 //
 // Membership depends only on the stored records, so that all nodes compute the same ring. Otherwise node A
 // could expect node B to monitor the holder, while B does not consider itself a member. Nobody would then

@@ -21,9 +21,9 @@ type reaper struct {
 	steadySince Instant // when isSteady last became true
 }
 
-// dueAt returns when a session next needs attention. If that time has come, the caller writes nextValue. The
-// two methods are separate to keep this check cheap: every call of Ready makes it for many sessions, and few
-// of them are due.
+// dueAt returns when this node should next write the record of a session. If that time has come, the caller
+// writes nextValue. dueAt does not compute the value, because every call of Ready checks many sessions, and
+// few of them are due.
 func (r *reaper) dueAt(s *session) Instant {
 	switch {
 	case s.isBeingWritten(r.now):
@@ -73,7 +73,7 @@ func (r *reaper) endsAt(s *session) Instant {
 		return s.expireAt
 	case s.defunct:
 		// The session's node was proved dead, or this node has replaced the session, so do not wait for the
-		// TTL. Only a few nodes know that the session is defunct, so only a few compete for this write. The
+		// TTL. Only the few nodes that have the proof, or the session's own node, attempt this write. The
 		// ordinary turn is therefore enough, even in a crowd.
 		return r.turnAfter(s, s.changedAt)
 	default:
@@ -86,10 +86,9 @@ func (r *reaper) expiry(s *session) Instant {
 	timeout, silentFrom := r.sessions.timeout(s), s.silentFrom(s.changedAt)
 	expiry := silentFrom.Add(timeout + rideOutOf(s))
 
-	// The session gets its whole ride-out time only while this node is itself cut off from the server (rule
-	// Ride out). After this node has reconnected, the session gets at most one more TTL to renew. That TTL
-	// starts at the reconnection, or when the session fell silent if that is later. If the outage counted as
-	// silence, the first node to reconnect would expire all the others.
+	// An outage must not count as silence for a session that rides it out, or the first node to reconnect
+	// would expire all the others (rule Ride out). So wait for the session's ride-out time too, but for at
+	// most one TTL in which the session is silent while this node's own renewals are confirmed.
 	if r.isSteady {
 		return min(expiry, max(silentFrom, r.steadySince).Add(timeout))
 	}
@@ -117,15 +116,14 @@ func (r *reaper) deletesAt(s *session) Instant {
 	return r.turnAfter(s, max(r.pausedUntil, s.changedAt.Add(r.sessions.timeout(s))))
 }
 
-// mayBeAwaited reports whether another node's roll call may still be waiting for the ended session s. The
-// record of s must then be kept, because that node may not have reconnected yet. It needs to see that s has
-// ended in order to finish its roll call.
-//
-// A roll call may be waiting if s ended recently and this node has peers. The server may have lost the
-// sessions of all peers, though. So it is also enough that s was answering a roll call when it ended, less
-// than a TTL ago.
+// mayBeAwaited reports whether another node may still need the record of the ended session s. After the
+// server has lost writes, each node runs a roll call when it reconnects. That roll call stops waiting for s
+// when it sees that s has ended, so the record must be kept for nodes that reconnect late.
 func (r *reaper) mayBeAwaited(s *session) bool {
 	age := r.timeOfDay().Sub(s.lastRenewal())
+
+	// An answer in s shows that a roll call was running when s ended. Other nodes may then exist even if this
+	// node knows no peers, because the server may have lost their sessions.
 	if s.Answer != 0 && age < r.sessions.timeout(s) {
 		return true
 	}
@@ -133,9 +131,9 @@ func (r *reaper) mayBeAwaited(s *session) bool {
 }
 
 // turnAfter returns when this node's turn comes to write session s, if the turns start at the given instant.
-// While that instant is still in the future, turnAfter returns it unchanged, because computing the turn
-// requires a scan of the other sessions.
 func (r *reaper) turnAfter(s *session, from Instant) Instant {
+	// Computing the turn requires a scan of the other sessions, so postpone it until the turns start. The
+	// caller asks again at the returned time.
 	if r.now < from {
 		return from
 	}
@@ -150,8 +148,8 @@ func (r *reaper) crowdTurnAfter(s *session, from Instant) Instant {
 }
 
 // Ended returns a copy of r that is marked as ended. It returns false unless r is a live session of the given
-// node. The caller must know that the node and its children are dead. For example, the guard process knows
-// this after the node that it supervises was killed.
+// node. The caller must know that the node and its children are dead, as a supervising process does once they
+// have been killed.
 func (r Record) Ended(node string, now time.Time) (Record, bool) {
 	isOfNode := r.isSession() && r.session.Node == node
 	if !isOfNode || r.session.Ended || isNewerFormat(r.unreadable) {
@@ -163,11 +161,11 @@ func (r Record) Ended(node string, now time.Time) (Record, bool) {
 	return r, true
 }
 
-// noteDeathAt advances Beat to t, the time of the node's death. When a holder dies, the id's history records
-// Beat as the end of the lease. Beat would otherwise be the time of the last renewal, and the child may have
-// kept working after that. A session of release 0.1 (Format 0) is not changed, because its Beat is a counter
-// and not a time.
+// noteDeathAt advances Beat from the time of the last renewal to t, the time of the node's death. An id's
+// history records Beat as the end of a dead holder's lease, and the child may have kept working after the
+// last renewal.
 func (v *sessionValue) noteDeathAt(t time.Time) {
+	// In a session of release 0.1 (Format 0), Beat is a counter and not a time.
 	if v.Format != 0 {
 		v.Beat = max(v.Beat, uint64(max(0, t.UnixMilli())))
 	}

@@ -75,8 +75,8 @@ type sessionValue struct {
 
 	RollCall rollCallValue `json:"roll_call,omitzero"`
 
-	// Answer is nonzero if the owner is answering a roll call, which means that its leases and checkpoints
-	// are stored. The value is the highest token that the owner knows.
+	// Answer is the owner's answer to a roll call, or zero. By answering, the owner confirms that the server
+	// stores all its leases and checkpoints. The value is the highest token that the owner knows.
 	Answer uint64 `json:"answer,omitempty"`
 
 	Hint string `json:"hint,omitempty"` // a note about the node for status: see highlander.Member.Hint
@@ -227,8 +227,8 @@ func idKey(id string) string {
 	return idPrefix + readable + "/" + hex.EncodeToString(hash[:16])
 }
 
-// Slug converts text to a valid segment of a key: lowercase letters, digits and hyphens. The second argument
-// limits the length of the result, which is never empty.
+// Slug converts text to a valid segment of a key: lowercase letters, digits and hyphens. The result is never
+// empty, and is cut to the given number of bytes.
 func Slug(text string, most int) string {
 	word := strings.Map(func(r rune) rune {
 		switch {

@@ -8,9 +8,8 @@ const (
 	DefaultCrowdSize = 30
 
 	// maxSweepWrites is how many resting or ended sessions a node in a crowd may expire or delete after each
-	// of its renewals. The remaining sessions are left for later. A deploy leaves many sessions behind.
-	// Kubernetes would take seconds to process them all, and a holder's renewals would queue behind those
-	// writes.
+	// of its renewals. The limit matters after a deploy, which leaves many sessions behind. On Kubernetes,
+	// writing them all at once would take seconds, and a holder's renewals would queue behind those writes.
 	maxSweepWrites = 16
 
 	// writesPerLogin is the approximate cost to PostgreSQL of a new connection and its first read, measured
@@ -20,9 +19,9 @@ const (
 
 // crowdValue is the part of a session that announces a rest.
 //
-// Releases up to 0.6 do not implement rule Rest and do not write a crowdValue. So no node rests until every
-// session contains one. Nodes write it even while the cluster is small. If many nodes start together, their
-// first renewals therefore already allow the crowd to rest.
+// It also shows that the session's node implements rule Rest, which releases up to 0.6 do not. No node rests
+// until every session contains a crowdValue. Nodes write it even while the cluster is small, so that they can
+// rest as soon as the cluster becomes a crowd.
 type crowdValue struct {
 	// TTL is the session's true TTL. It overrides sessionValue.TTL, which a resting node inflates for the
 	// sake of older releases.
@@ -35,10 +34,10 @@ type crowdValue struct {
 
 // announceRest stores the length of a rest, which may be zero, in a renewal.
 //
-// It also moves the true TTL to Crowd.TTL, and adds twice the rest to sessionValue.TTL. This is for
-// "highlander status" of releases up to 0.6, which reports a node as silent if it has not renewed within half
-// of sessionValue.TTL. Nodes of those releases are not affected, because no node rests while one of them has
-// a session. The status command has no session, so it can see resting nodes.
+// It also moves the true TTL to Crowd.TTL, and adds twice the rest to sessionValue.TTL. Otherwise "highlander
+// status" of releases up to 0.6 would report a resting node as silent, because it expects a renewal within
+// half of sessionValue.TTL. An old node prevents all rests by having a session without a crowdValue, but the
+// old status command has no session.
 func (v *sessionValue) announceRest(rest time.Duration) {
 	v.Crowd = crowdValue{TTL: v.TTL, Rest: rest.Milliseconds()}
 	v.TTL = min(v.TTL+2*v.Crowd.Rest, MaxTTL.Milliseconds())
@@ -53,11 +52,11 @@ func restOf(s *session) time.Duration {
 func (s *session) announcesRest() bool { return s.Crowd.Rest > 0 }
 
 // silentFrom returns the instant from which a session's TTL is counted, given the time of its last renewal.
-// Normally that is the end of the session's rest. A holder or heir must not rest, so its rest counts only
-// until it became the holder or heir. The result is never before renewedAt, so a rest never makes a session
-// expire sooner.
+// Normally that is the end of the session's rest. The result is never before renewedAt, so a rest never makes
+// a session expire sooner.
 func (s *session) silentFrom(renewedAt Instant) Instant {
 	restEnd := renewedAt.Add(restOf(s))
+	// A resting node must renew as soon as it becomes a holder or heir, so its rest ends at that time.
 	if s.isNamed() {
 		return min(restEnd, max(renewedAt, s.namedAt))
 	}
@@ -84,8 +83,8 @@ type crowd struct {
 func (c crowd) exists() bool { return c.nodes > 0 }
 
 // rest returns the time between two renewals of a resting node. It grows with the number of nodes, up to
-// MaxTTL. With the default CrowdSize, it is chosen so that all resting nodes together write no more than
-// twelve nodes that do not rest.
+// MaxTTL. With the default CrowdSize, all resting nodes together then renew no more often than twelve nodes
+// would without resting.
 //
 // The rest grows by doubling, so that it rarely changes. This matters on Kubernetes, where kube-state-metrics
 // creates a time series for every distinct session value.
@@ -100,13 +99,14 @@ func (c crowd) rest() time.Duration {
 // window returns the period over which resting nodes spread their writes when one event prompts all of them
 // to write.
 //
-// The period is capped at TTL/8, so that a quiet cluster is not mistaken for an outage. If no node renews for
-// TTL/3, the watches restart, and a resting node renews within this period. The whole gap stays below TTL/2,
-// above which it would count as an outage.
+// The period is capped at TTL/8, so that a quiet crowd is not mistaken for an outage. If no node renews for
+// TTL/3, the watches time out and restart. A restart prompts a resting node to renew within this period (see
+// Node.restEndsAt). So the crowd goes without a renewal for about TTL/3 + TTL/8 at most, and only a gap of
+// more than TTL/2 counts as an outage.
 func (c crowd) window() time.Duration { return min(time.Duration(c.nodes)*turnTime, c.ttl/8) }
 
 // turn returns the extra time that a resting node waits before a write that other nodes could make too (rule
-// Take turns). The hash draw determines where in crowd.window this node's write falls.
+// Take turns). The argument is a hash, which determines where in crowd.window this node's write falls.
 //
 // An ordinary turn is at most maxTurnWait, so without the extra time most of a crowd would write at the same
 // moment. Nodes that are not resting do not wait the extra time, and so go first. As a result, ids tend to go
@@ -124,8 +124,9 @@ func (c crowd) loginWindow() time.Duration { return writesPerLogin * c.window() 
 // answerTime returns the minimum time for which the nodes of a crowd keep answering a roll call.
 //
 // Each resting node runs its own roll call when it reconnects, but does not announce it. So the other nodes
-// cannot tell when their answers are no longer needed. They allow enough time for the last resting node to
-// reconnect, and then to see the two renewals that it needs from every node.
+// cannot tell when their answers are no longer needed. They keep answering until the last resting node has
+// had time to reconnect, and then to see every node renew twice. A roll call accepts an answer only from the
+// second renewal on.
 func (c crowd) answerTime() time.Duration {
 	if !c.exists() || c.answerInterval() == 0 {
 		return 0
@@ -134,11 +135,12 @@ func (c crowd) answerTime() time.Duration {
 }
 
 // answerInterval returns the renewal interval of a resting node during a roll call. Nodes answer a roll call
-// in their renewals, and the server sends every renewal to every node. So the interval grows with the square
-// of the cluster size, which keeps the server's load the same as in a cluster of Config.CrowdSize nodes.
+// in their renewals, and the server sends every renewal to every node. That work grows with the square of the
+// cluster size. The interval grows at the same rate, so that the server's load stays the same as in a cluster
+// of Config.CrowdSize nodes.
 //
-// An answer takes two renewals, and a roll call times out after a TTL. The result is zero if two renewals do
-// not fit into that time. Resting nodes then renew at their usual rate, and the roll call times out.
+// A roll call must see two renewals of each node, and times out after a TTL. The result is zero if two
+// intervals do not fit into a TTL. Resting nodes then renew at their usual rate, and the roll call times out.
 func (c crowd) answerInterval() time.Duration {
 	interval := firstAnswerInterval * time.Duration(c.nodes*c.nodes) / time.Duration(c.limit*c.limit)
 	if 2*interval > c.ttl {

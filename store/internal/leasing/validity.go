@@ -50,9 +50,9 @@ func (v *validity) confirm(beat uint64, now Instant) (latency time.Duration, ok 
 	return now.Sub(sentAt), true
 }
 
-// forgetSent stops waiting for all unconfirmed renewals. Call it only after a renewal was confirmed. The
-// unconfirmed renewals are then retries of that renewal. They can no longer succeed, because their
-// compare-and-swap expects the revision that the confirmed renewal has replaced.
+// forgetSent stops waiting for all unconfirmed renewals. Call it only right after a renewal was confirmed.
+// Every renewal sent before that confirmation expects a revision that has now been replaced, so its
+// compare-and-swap can no longer succeed.
 func (v *validity) forgetSent() { clear(v.sentAt) }
 
 // safeEnd returns when the leases end under rule Valid: 2 % before the TTL is over. The margin allows for
@@ -86,8 +86,8 @@ func (v *validity) isServerUnreachable(now Instant) bool {
 
 const (
 	// rideOutStep is how far ahead a node extends its leases each time while it rides out an outage. The step
-	// is short so that the leases of a frozen node still end soon. When they end, the guard (a separate
-	// supervising process) kills the node's command.
+	// is short because a frozen node cannot stop its child. Its leases then end within one step, and the
+	// guard (a separate supervising process) kills the child.
 	rideOutStep = 3 * time.Second
 
 	// rideOutInterval is the time between two extensions of the leases.
@@ -102,8 +102,8 @@ type extension struct {
 	stopAt Instant // when the first child would have had to stop without the extension
 
 	// releases contains the claims whose child has returned but whose release is not stored yet. The node
-	// keeps riding out the outage for these claims. If it gave up its session, it could no longer store the
-	// releases, which record how each child ended.
+	// keeps extending its leases for these claims, because it abandons its session when the leases end.
+	// Without the session, it could not store the releases, which record how each child ended.
 	releases map[ClaimID]bool
 }
 
@@ -120,8 +120,8 @@ func (v *validity) extend(firstStop, now Instant) Instant {
 	stop := min(firstStop, v.end())
 	since, awaits := v.awaitsRenewal()
 
-	// Extend only while a renewal is unconfirmed. Never extend a deadline that has already passed, for
-	// example while this process was frozen.
+	// Extend the leases only while a renewal is unconfirmed. Do not extend them once the time to stop a child
+	// has passed, as it may have while this process was frozen.
 	if !awaits || now >= stop {
 		return Never
 	}
