@@ -260,7 +260,7 @@ type stall int
 const (
 	noStall    stall = iota
 	shortStall       // over a second; the other nodes have probably waited for this node
-	longStall        // at least this node's patience; the other nodes have probably timed it out
+	longStall        // at least as long as this node's patience, so the others have probably timed the node out
 )
 
 // notePause classifies a pause during which this node did not run. The node could not read answers in that

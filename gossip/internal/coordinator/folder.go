@@ -204,8 +204,8 @@ func (f *folder) checkClock(wasGranted bool, topToken uint64, clk clock) {
 }
 
 // checkMark schedules a write of NodeState.Synced if the given mark should replace the SyncMark on disk. A
-// SyncMark states that the folder contains all records, so it may only go into a Write that leaves no record
-// unwritten. checkMark therefore does nothing while the unwritten records do not fit into one Write.
+// SyncMark states that the folder contains all records, so it must be written with the last of them.
+// checkMark therefore waits until all unwritten records fit into one Write.
 func (f *folder) checkMark(mark SyncMark) {
 	if f.unwritten.len() <= backgroundBatch && mark.supersedes(f.state.Synced) {
 		f.stateStale = true

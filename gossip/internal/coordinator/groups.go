@@ -32,7 +32,7 @@ func (g *groups) remove(p *peer) { p.group = "" }
 // isForeign reports whether the sender of a Hello is in a group other than this node's. h may be nil.
 func (g *groups) isForeign(h *Hello) bool { return h != nil && h.Group != "" && h.Group != g.own() }
 
-// admit sets p's group after p has sent a Hello on stream s. stated is the group that p names in that Hello.
+// admit sets p's group after p has sent a Hello on stream s, in which p names the group stated.
 // admit looks at p's previous stream, so call it before followers.attach replaces that stream.
 func (g *groups) admit(p *peer, s Stream, stated string) {
 	followsSelf := stated == g.self.Name

@@ -8,7 +8,8 @@ import (
 	"highlander"
 )
 
-// history records in the table which leases are on the coordinator's list, and how earlier leases ended.
+// history is the part that writes the leases on the coordinator's list into the table, along with how
+// earlier leases ended.
 type history struct {
 	table *table
 

@@ -130,9 +130,9 @@ type Message struct {
 type Contacts struct {
 	Nodes []Contact
 
-	// Nodes that the sender's side has never heard of may hold leases on the other side of a netsplit.
-	// CompleteSince is the cluster time since which no such node can have reached a quorum and extended its
-	// leases. It is zero while the sender cannot rule that out.
+	// CompleteSince is the cluster time since which the sender's side has known every node that could still
+	// extend its leases. Before that time, an unknown node may have reached a quorum on the other side of a
+	// netsplit. CompleteSince is zero if the sender has not determined that time yet.
 	CompleteSince int64
 }
 

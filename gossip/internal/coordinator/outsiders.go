@@ -177,9 +177,9 @@ func (out *outsiders) noteComplete(since time.Duration) {
 	}
 }
 
-// tryShare reports whether the coordinator should send Message.Contacts to the followers now, and if so records
-// the time. The message is due at once when noteComplete has changed completeSince. It is also repeated once per
-// time-out, because a follower that was cut off has reset its completeSince and needs the value again.
+// tryShare reports whether it is time for the coordinator to send Message.Contacts to the followers, and if
+// so sets sharedAt. The message is repeated once per time-out, because a follower that was cut off has
+// discarded Contacts.CompleteSince and needs it again.
 func (out *outsiders) tryShare(now time.Duration) bool {
 	if now-out.sharedAt < out.timeout {
 		return false

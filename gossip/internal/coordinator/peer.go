@@ -25,7 +25,7 @@ type peer struct {
 	// to balance the load.
 	hostDeaths int
 
-	// Any part may change these two fields, but only by calling their methods.
+	// Any part may change these two fields, but only through the methods of contact and follower.
 	contact  contact  // the failure detector's state
 	follower follower // what this node, as a coordinator, knows about the peer
 

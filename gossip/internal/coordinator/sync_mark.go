@@ -34,10 +34,10 @@ func (s SyncMark) supersedes(written SyncMark) bool {
 	return s.At != 0 && (isDue || s.Checkpoints != written.Checkpoints || s.Quorum != written.Quorum)
 }
 
-// majorityQuorum returns the configured quorum if any two quorums are sure to share a host, and otherwise zero.
-// That requires that all nodes use the same quorum, and that it is a majority of the hosts. The count of hosts
-// includes the nodes that have recently ended or timed out, because a recent save may have relied on their
-// copies.
+// majorityQuorum returns the configured quorum if any two quorums are sure to share a host, and otherwise
+// zero. They share a host if all nodes use the same quorum, and that quorum is a majority of the hosts. The
+// count of hosts includes the nodes that have recently ended or timed out, because a recent save may have
+// relied on their copies.
 func majorityQuorum(m *members) int {
 	size := m.self.Quorum
 	if size < 2 || slices.ContainsFunc(m.peers, func(p *peer) bool { return p.Quorum != size }) {

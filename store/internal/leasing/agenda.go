@@ -6,7 +6,7 @@ import "container/heap"
 // queue it for a decision in the next call of Ready. Ready visits only the marked ids, so the cost of an
 // event does not grow with the total number of ids.
 type agenda struct {
-	changed   []*idState   // the marked ids, which need a decision in the next call of Ready
+	changed   []*idState   // the ids that were passed to mark; they need a decision in the next call of Ready
 	deadlines deadlineHeap // the ids that need a decision later, ordered by agendaEntry.deadline
 
 	// afterRenewal lists the ids that need a decision once this node's next renewal is confirmed. For each of

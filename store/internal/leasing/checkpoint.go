@@ -205,8 +205,9 @@ func (c *checkpoint) confirms(op *operation) bool {
 	return c.newest.Writer == op.claim.token && !c.lacksSave(op) && c.checkpointValue == c.newest
 }
 
-// lacksSave reports whether op is still waiting for the watch to report the write of its data. A Save always
-// writes data. A Load does so only if op.mayBeStale is true.
+// lacksSave reports whether op needs a write that the watch has not reported yet. Every Save needs a write.
+// A Load needs one only if op.mayBeStale is true: it then writes the data back unchanged, to prove that no
+// other node has saved newer data.
 func (c *checkpoint) lacksSave(op *operation) bool {
 	return (op.isSave || op.mayBeStale) && (op.save == 0 || c.newest.Number < op.save)
 }

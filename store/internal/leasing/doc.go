@@ -35,6 +35,7 @@
 //   - frozen: a process that is alive but does not run, for example because it is suspended.
 //   - crowd: a cluster of more than 30 nodes. Its nodes rest, which means that they renew rarely, while they
 //     are neither holder nor heir.
+//   - sweep: in a crowd, an occasional check of the other sessions, to find those to expire or delete.
 //   - announce: to publish something, such as a roll call or a rest, in this node's session.
 //   - hint: a text about a node, which the node announces for "highlander status" to show.
 //   - proof of death: evidence from the server or the local host that a node's process has ended. With a

@@ -43,7 +43,7 @@ func (h history) ends() []highlander.LeaseEnd {
 // mentionsHostOf reports whether the history may mention any node on the host of the given node. It searches
 // the text without parsing it, so it can return false positives.
 func (h history) mentionsHostOf(node string) bool {
-	// A backslash starts a JSON escape, which could hide the host's name from the search.
+	// A backslash starts a JSON escape, which could hide the host's name from the search, so assume a match.
 	return strings.Contains(string(h), nodename.Host(node)+"#") || strings.Contains(string(h), `\`)
 }
 

@@ -109,8 +109,8 @@ func (n *Node) Abandon(number ClaimID, abandoned OperationID) {
 }
 
 // updateLease compares this node's lease of an id with the id's record. It keeps the lease renewed while the
-// record names this node as the holder, and tells the child to stop when the lease is lost. It returns when
-// to check again.
+// record names this node as the holder, and tells the child to stop when the lease is lost. It returns the time
+// of the next check.
 func (n *Node) updateLease(id *idState) Instant {
 	c, self := id.lease, n.own.current
 	switch {
@@ -215,8 +215,8 @@ func (n *Node) confirmReleases(id *idState) {
 }
 
 // updateCheckpoints reports the finished Saves and Loads of an id, and queues the write for the next pending
-// operation. If no operation is pending, it restores any checkpoint that the server has lost. It returns when
-// to check again.
+// operation. If no operation is pending, it restores any checkpoint that the server has lost. It returns the time
+// of the next check.
 func (n *Node) updateCheckpoints(id *idState) Instant {
 	next := Never
 	for _, c := range id.checkpoints {

@@ -219,8 +219,8 @@ func (n *Node) amendHistory(id *idState) Instant {
 	return next
 }
 
-// spread runs a round of spreading if a round is due, and queues the resulting writes. It returns when to
-// check again.
+// spread runs a round of spreading if a round is due, and queues the resulting writes. It returns the time of the
+// next check.
 func (n *Node) spread() Instant {
 	if n.closing || n.own.current.revision == "" {
 		return Never

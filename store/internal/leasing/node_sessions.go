@@ -55,7 +55,7 @@ func (n *Node) writeOwnSession() Instant {
 	return min(n.renew(), n.ownSessionEnd())
 }
 
-// renew queues a renewal of this node's session if a renewal is due. It returns when to check again.
+// renew queues a renewal of this node's session if a renewal is due. It returns the time of the next check.
 func (n *Node) renew() Instant {
 	self := n.own.current
 	if self.isBeingWritten(n.now) {
@@ -162,7 +162,7 @@ func (n *Node) endOwnSession() Instant {
 	return n.writeSession(n.own.current, ended)
 }
 
-// rideOut extends this node's leases during an outage (rule Ride out). It returns when to check again.
+// rideOut extends this node's leases during an outage (rule Ride out). It returns the time of the next check.
 func (n *Node) rideOut() Instant {
 	if !n.validity.mayExtend(n.IsHolding()) {
 		return Never
@@ -205,7 +205,7 @@ func (n *Node) HandleNodeDeath(node string, ahead int, death Death) {
 
 // answerForDead keeps roll calls from waiting for nodes that are proved dead. If the server has lost the
 // session of such a node, answerForDead stores that session again, marked as ended. A roll call does not wait
-// for an ended session. answerForDead returns when to check again.
+// for an ended session. answerForDead returns the time of the next check.
 func (n *Node) answerForDead() Instant {
 	next := Never
 	for _, answer := range n.deaths.answers(&n.sessions, n.clock) {
@@ -216,7 +216,7 @@ func (n *Node) answerForDead() Instant {
 }
 
 // reapSessions expires, deletes or recreates the records of all sessions except this node's current session,
-// as the [reaper] decides. It returns when to check again.
+// as the [reaper] decides. It returns the time of the next check.
 func (n *Node) reapSessions() Instant {
 	r := reaper{clock: n.clock, sessions: &n.sessions, self: n.own.current, restingCrowd: n.restingCrowd(), pausedUntil: n.pause.until}
 	r.steadySince, r.isSteady = n.recovery.steadySince(n.now)

@@ -172,7 +172,7 @@ func (n *Node) pauseForRollCall() {
 }
 
 // finishRollCall ends this node's roll call if all nodes have answered or the roll call has timed out. It
-// returns when to check again.
+// returns the time of the next check.
 func (n *Node) finishRollCall() Instant {
 	switch call := n.pause.rollCall; {
 	case call == nil:
@@ -189,8 +189,8 @@ func (n *Node) finishRollCall() Instant {
 	return Never
 }
 
-// checkWatch asks the driver to restart the watch if it has been silent for too long. It returns when to
-// check again.
+// checkWatch asks the driver to restart the watch if it has been silent for too long. It returns the time of the
+// next check.
 func (n *Node) checkWatch() (next Instant) {
 	since, awaits := n.validity.awaitsRenewal()
 

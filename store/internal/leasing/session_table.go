@@ -92,7 +92,7 @@ func (t *sessionTable) relevant() map[string]*session {
 	return t.byKey
 }
 
-// requestSweep makes a sweep due: see takeSweep.
+// requestSweep makes the next call of takeSweep return the sessions to check for expiry or deletion.
 func (t *sessionTable) requestSweep() { t.isSweepDue = true }
 
 // takeSweep returns the sessions to check in a sweep. It returns nil unless the cluster is a crowd and

@@ -101,9 +101,9 @@ type extension struct {
 	end    Instant // the extended end of the leases; has no effect once safeEnd is later
 	stopAt Instant // when the first child would have had to stop without the extension
 
-	// releases contains the claims whose child has returned but whose release is not stored yet. The node
-	// keeps extending its leases for these claims, because it abandons its session when the leases end.
-	// Without the session, it could not store the releases, which record how each child ended.
+	// releases contains the claims whose child has returned but whose release is not stored yet. While there
+	// are any, the node keeps extending its leases. If the leases ended instead, the node would abandon its
+	// session, and could no longer store how each child ended.
 	releases map[ClaimID]bool
 }
 
@@ -114,7 +114,7 @@ func (v *validity) mayExtend(isHolding bool) bool {
 }
 
 // extend implements rule Ride out: while a renewal is overdue, it extends the leases in steps of rideOutStep.
-// It returns when to call it again. The argument firstStop is when the first child must be told to stop if
+// It returns the time of its next call. The argument firstStop is when the first child must be told to stop if
 // the leases are not extended any further.
 func (v *validity) extend(firstStop, now Instant) Instant {
 	stop := min(firstStop, v.end())

@@ -36,7 +36,7 @@ func (w *watch) noteEvent(now Instant, timeout time.Duration) {
 // that they do not overload a slow server by restarting their watches (rule Patience).
 func (w *watch) useMaxTimeout() { w.timeout = w.ttl }
 
-// check tests whether the watch has timed out, and returns when to check again. If the watch has timed out,
+// check tests whether the watch has timed out, and returns the time of the next check. If the watch has timed out,
 // check also returns the length of the timeout. awaitingSince is when this node began to wait for a renewal
 // to be confirmed, or Never if it is not waiting.
 func (w *watch) check(awaitingSince, now Instant) (next Instant, exceeded time.Duration) {
