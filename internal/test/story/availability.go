@@ -116,6 +116,7 @@ func (e *evidence) takeOvers(id string) []Span {
 			spans = append(spans, rollCall.extended(e.cluster.ttl()))
 		}
 	}
+	spans = append(spans, e.crowdRollCalls()...)
 	for _, command := range e.Commands {
 		if command.Verb == Expire && command.ID == id {
 			spans = append(spans, command.Span)
@@ -141,10 +142,7 @@ func (e *evidence) sessionLeftBy(p *Process, rest time.Duration) (left Span, ok 
 
 // embeddedTakeOvers is takeOvers for an embedded cluster, where the ids of a killed process move at once.
 func (e *evidence) embeddedTakeOvers(id string) []Span {
-	child := Child{}
-	if i := slices.IndexFunc(e.children, func(child Child) bool { return child.ID == id }); i >= 0 {
-		child = e.children[i]
-	}
+	child := e.childOf(id)
 	var spans []Span
 	for _, p := range e.Processes {
 		if p.Killed {

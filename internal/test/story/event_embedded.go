@@ -67,6 +67,9 @@ func (a PowerFailure) do(w *world) {
 	case 2: // and when the survivor has found the old nodes of the first machine lost
 		w.recordLackOfQuorum(Span{from, upAt(byReturn[0])})
 		silence.From = max(upAt(byReturn[0]), from+lapseTime)
+		if first := byReturn[0]; a.For[first] < w.listingTime(byReturn) {
+			w.recordLateEnds(first, from+a.For[first])
+		}
 	case 3:
 		w.recordLackOfQuorum(Span{from, upAt(byReturn[1]) + w.waitForLostFolder()})
 		silence.From = upAt(byReturn[1])
@@ -100,6 +103,20 @@ func (w *world) untilFirstProcess(host Host) time.Duration {
 	return idleStart(host.machine())
 }
 
+// listingTime returns how long the last machine may still list some nodes as alive after the machines of the
+// given hosts have lost power. Its memberlist probes them one by one, and slows down because none answers.
+// Without shared ports the result is zero, because a new node then replaces its predecessor by its address.
+func (w *world) listingTime(hosts []Host) (d time.Duration) {
+	if w.backend.(*embedded).config.NoPorts {
+		return 0
+	}
+	for _, host := range hosts {
+		nodes := len(w.replicasOn(host)) + 1 // with the idle process
+		d += time.Duration(nodes) * maxProbeInterval
+	}
+	return d
+}
+
 // waitForLostFolder returns how long a cluster that stops now may wait, after its restart, for the
 // folder of a replica that was killed for good.
 func (w *world) waitForLostFolder() (wait time.Duration) {
@@ -130,6 +147,13 @@ func (w *world) recordSilence(host Host, during Span) {
 		j.Silences = append(j.Silences, Silence{during.extended(mergeTime), host.machine()})
 		j.Outages = append(j.Outages, &Outage{Span: Span{during.From, during.From}})
 	})
+}
+
+// recordLateEnds records that the new nodes of a machine hear of their dead predecessors as if those were alive.
+// For the rule Assume the worst, a predecessor ends only when the last new node has found it ended.
+func (w *world) recordLateEnds(host Host, boot time.Duration) {
+	ends := NodeChange{Span{boot, boot + idleStart(host.machine()) + giveUpTime}, host.machine()}
+	w.record(func(j *Journal) { j.NodeChanges = append(j.NodeChanges, ends) })
 }
 
 func (w *world) recordLackOfQuorum(s Span) {

@@ -27,6 +27,14 @@ func newEvidence(j *Journal) *evidence {
 	return e
 }
 
+// childOf returns the options of a worker or a job. For any other id, it returns the defaults.
+func (e *evidence) childOf(id string) Child {
+	if i := slices.IndexFunc(e.children, func(child Child) bool { return child.ID == id }); i >= 0 {
+		return e.children[i]
+	}
+	return Child{}
+}
+
 // runsBefore returns the runs of an id that have started before t.
 func (e *evidence) runsBefore(id string, t time.Duration) []*Run {
 	return filter(e.runs[id], func(r *Run) bool { return r.From < t })

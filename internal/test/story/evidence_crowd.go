@@ -1,6 +1,9 @@
 package story
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // deadRestingNodes returns the processes that have died in a rest, and that the cluster may have listed
 // during a span. Another process must watch such a session for its rest and a TTL to expire it.
@@ -14,6 +17,22 @@ func (e *evidence) deadRestingNodes(during Span) []*Process {
 			return ok && left.overlaps(during)
 		})
 	})
+}
+
+// crowdRollCalls returns the spans in which new leases may have been paused after a switch-over, although all
+// nodes were alive. A roll call needs two renewals from each resting node, and the time between them grows with
+// the square of the crowd: see the section Crowds in docs/design/server-protocol.md.
+func (e *evidence) crowdRollCalls() []Span {
+	var spans []Span
+	for _, s := range e.SwitchOvers {
+		reconnecting := Span{s.To, s.To + e.cluster.reconnectTime()}
+		nodes := len(filter(e.Processes, func(p *Process) bool { return p.overlaps(reconnecting) }))
+		if size := int(e.cluster.CrowdSize); size > 0 && nodes > size {
+			interval := answerInterval * time.Duration(nodes*nodes) / time.Duration(size*size)
+			spans = append(spans, reconnecting.extended(min(2*interval, e.cluster.ttl())))
+		}
+	}
+	return spans
 }
 
 // effectOf returns when a command may have taken effect. A move to a resting node that has died waits

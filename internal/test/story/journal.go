@@ -41,7 +41,7 @@ type Journal struct {
 	SwitchOvers []Span // each is an outage too
 	Rests       []Rest
 	Silences    []Silence
-	NodeChanges []NodeChange // in the order of the ends
+	NodeChanges []NodeChange // in no particular order
 	Unmounts    []Unmounted
 	Messages    []*Message // of --on-failure and --on-recovery
 	Calls       []*Message // of --notify, if they have succeeded

@@ -32,10 +32,14 @@ const (
 	reportWait      = 10 * time.Second // for a report on an open run, on a server or with a quorum
 
 	// docs/reference/embedded.md
+	giveUpTime  = 3 * time.Second  // until a node that does not answer is given up
 	lapseTime   = 4 * time.Second  // a node that lacks its quorum for this long loses its leases
 	silenceTime = 5 * time.Second  // the ids of a silent node move after this time, plus their time to stop
 	mergeTime   = 5 * time.Second  // after a netsplit has healed
 	folderWait  = 30 * time.Second // for missing state folders, after all nodes have restarted
+
+	// docs/design/server-protocol.md
+	answerInterval = 200 * time.Millisecond // between the renewals of a roll call, outside a crowd
 
 	// docs/design/embedded-protocol.md
 	deadFolderTime = time.Minute // other folders list the folder of a dead node for this long
@@ -77,6 +81,9 @@ const (
 	// lapseCheckTime is how long an embedded coordinator takes to confirm that the leases of a silent
 	// node have lapsed: it asks its followers at its next tick, and waits for their answers.
 	lapseCheckTime = 200 * time.Millisecond
+
+	// maxProbeInterval is how long memberlist may spend on each dead node while no node answers its probes.
+	maxProbeInterval = 3200 * time.Millisecond
 
 	// redialTime is how long embedded nodes may take to greet each other after a short netsplit. TCP
 	// repeats a lost attempt to connect after a second.

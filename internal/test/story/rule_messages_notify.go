@@ -108,7 +108,18 @@ func (c messagesRule) mayBeFalseAlarm(m *Message) bool {
 	if o == nil || !m.isOfOutage() && m.Kind != problems.NoHolder {
 		return false
 	}
-	return o.Only != nil || o.length() <= max(c.cluster.ttl(), c.cluster.RideOut)
+	return o.Only != nil || o.length() <= max(c.cluster.ttl(), c.longestRideOut(c.childOf(m.ID)))
+}
+
+// longestRideOut returns the longest outage that a child may ride out. All leases of a node end together, and
+// the node extends them until the child with the longest time to stop is told to stop. Any other child is
+// told later, by the difference between the two times.
+func (c messagesRule) longestRideOut(child Child) time.Duration {
+	longest := c.cluster.timeToStop(child)
+	for _, other := range c.children {
+		longest = max(longest, c.cluster.timeToStop(other))
+	}
+	return c.cluster.RideOut + longest - c.cluster.timeToStop(child)
 }
 
 // mayDieWithItsNode reports whether no other node may have learned of a message: see docs/caveats.md.
