@@ -9,7 +9,7 @@ import (
 	"highlander/internal/test/suite"
 )
 
-// These tests show that the rules allow for a documented delay, and for no more than that.
+// These tests show that the rules allow for a known limit of the product, and for no more than that.
 
 // expectVerdict requires a violation with the given text if want is true, and otherwise no violation at all.
 func expectVerdict(t *testing.T, j *Journal, text string, want bool) {
@@ -77,4 +77,21 @@ func TestWaitMayBeginWhenNewNodesFindTheirPredecessorsEnded(t *testing.T) {
 		last(j.Runs).From = j.Events[0].From + delay
 		expectVerdict(t, j, "runs nowhere", isLate)
 	}
+}
+
+func TestStatusMayAdviseToForgetOnlyIfEndedProcessesFillTheHistory(t *testing.T) {
+	t.Parallel()
+	visit := []Event{{After: 10 * second, Action: Join{"b", oldVersion}}, {After: 10 * second, Action: Leave{1}}}
+	j := Play(t, Story{
+		Cluster:  Cluster{Kind: InMemory},
+		Program:  ineligibleOnB,
+		Replicas: replicasOn("b"),
+		Events:   slices.Repeat(visit, historyLength),
+		Quiet:    10 * second,
+	})
+	expectVerdict(t, j, "status advises", false)
+
+	worker := &last(j.Snapshots).IDs[0]
+	worker.History = worker.History[:historyLength-1]
+	expectVerdict(t, j, "status advises", true)
 }

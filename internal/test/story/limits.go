@@ -43,6 +43,7 @@ const (
 
 	// docs/design/embedded-protocol.md
 	deadFolderTime = time.Minute // other folders list the folder of a dead node for this long
+	historyLength  = 5           // how many ends of leases an id's history keeps, in any kind of cluster
 
 	// docs/operate/troubleshooting.md
 	crashLoopFailures = 3

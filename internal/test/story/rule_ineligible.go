@@ -83,7 +83,17 @@ func (c ineligibleRule) checkProblem(s status) {
 	if !keepsFailure && !strings.HasSuffix(s.problem.Text(), errNoMount.Error()) {
 		c.failf(s.ID, s.at, "no process is eligible, but status shows %q", s.problem.Text())
 	}
-	if advice := s.problem.ForgetCommand(); advice != "" {
+	if advice := s.problem.ForgetCommand(); advice != "" && !c.hasOnlyRecordsOfEndedProcesses(s) {
 		c.failf(s.ID, s.at, "its processes are only ineligible, but status advises %q", advice)
 	}
+}
+
+// hasOnlyRecordsOfEndedProcesses reports whether the records of processes that have come and gone fill the history.
+// They may have displaced the record of a live process, which is how status knows that the id is still wanted.
+func (c ineligibleRule) hasOnlyRecordsOfEndedProcesses(s status) bool {
+	ofEnded := filter(s.History, func(end highlander.LeaseEnd) bool {
+		isLive := func(p *Process) bool { return p.Node == end.Node && p.Stopping > s.at }
+		return end.Reason == highlander.ReasonIneligible && !slices.ContainsFunc(c.Processes, isLive)
+	})
+	return len(ofEnded) >= historyLength
 }
