@@ -38,6 +38,15 @@ func TestJobThatKeepsSkippingTicksIsAWarning(t *testing.T) {
 		"triggers during runs": {resultsOf("rtrt"), ""},
 		"a pause":              {`"paused":true,` + resultsOf("rsrs"), "paused, no tick runs until highlander cron resume"},
 		"a missed tick":        {resultsOf("mrsrs"), "last tick missed at 2027-03-01 03:11:00 UTC, no node could start it in time"},
+		"overlapping runs at their limit": {
+			going + `"earlier":[{"t":@-3,"n":"b#1","a":1}],` + resultsOf("s"),
+			warning + "03:09:00 UTC on b, which is still going; use a --timeout or a longer interval",
+		},
+		"overlapping runs that end in a row": {
+			going + `"earlier":[{"t":@-3,"a":1}],` + resultsOf("rrrrrrs"),
+			warning + "03:06:00 UTC on a, which took 1m0.4s; use a --timeout or a longer interval",
+		},
+		"overlapping runs, and no skip": {going + `"earlier":[{"t":@-3,"a":1}],` + resultsOf("rr"), ""},
 		"overlapping runs": {
 			going + `"earlier":[{"t":@-3,"a":1}],` + resultsOf("rsrs"),
 			warning + "03:11:00 UTC on a, which took 1m0.4s; use a --timeout or a longer interval",
