@@ -80,7 +80,7 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 			p.isFailedReload = p.Kind == Stuck && a.isCrontab(*id)
 			_, isInNamedCrontab := crontabs[p.crontab]
 			isVacant := p.Kind == NoHolder && id.State != highlander.IDRunning // a page may hide a frozen holder
-			p.mayBeRetired = isVacant && !isInNamedCrontab && !cluster.isPaused(*id, p.Kind) && !isStillWanted(*id, report.Members)
+			p.mayBeRetired = isVacant && !isInNamedCrontab && !cluster.isPaused(*id, p.Kind) && !isStillWanted(*id, report)
 			if isAboutQueue(p, *id) {
 				p = blockers().explain(p, *id)
 			}

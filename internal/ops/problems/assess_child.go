@@ -148,14 +148,16 @@ func failedCheck(id highlander.IDStatus) *highlander.Failure {
 	return nil
 }
 
-// isStillWanted reports whether one of the last holders of an id is up, and would run the child if it were
-// eligible.
-func isStillWanted(id highlander.IDStatus, members []highlander.Member) bool {
+// isStillWanted reports whether one of the last holders of an id would run the child if it could: that node is
+// either missing, or up and ineligible. The history is short, so a node is overlooked once several other
+// ineligible nodes have come and gone.
+func isStillWanted(id highlander.IDStatus, report highlander.Report) bool {
 	for _, end := range id.History {
+		isItsNode := func(m highlander.Member) bool { return m.Node == end.Node }
 		if end.Reason != highlander.ReasonIneligible {
-			break
+			return end.Reason == highlander.ReasonDied && slices.ContainsFunc(report.Missing, isItsNode)
 		}
-		if slices.ContainsFunc(members, func(m highlander.Member) bool { return m.Node == end.Node }) {
+		if slices.ContainsFunc(report.Members, isItsNode) {
 			return true
 		}
 	}

@@ -250,3 +250,15 @@ func TestIDWithoutAHolderMayBeForgotten(t *testing.T) {
 	paused := highlander.Report{IDs: ids[:1], Pause: highlander.Pause{Cause: "the server refuses writes"}}
 	expectLines(t, Assess(paused, night).Problems, Problem.ForgetCommand, "", "")
 }
+
+func TestIDOfAMissingNodeIsNotToBeForgotten(t *testing.T) {
+	report := highlander.Report{
+		IDs:     []highlander.IDStatus{vacant("lost", ended(0, "a#1", "died")), vacant("dead", ended(0, "b#1", "died")), vacant("stopped", ended(0, "a#1", "stopped"))},
+		Missing: []highlander.Member{{Node: "a#1"}},
+	}
+	for id, want := range map[string]string{"lost": "", "dead": "highlander forget dead", "stopped": "highlander forget stopped"} {
+		if p, _ := Assess(report, night).ProblemOf(id); p.Kind != NoHolder || p.ForgetCommand() != want {
+			t.Errorf("%s has the problem %q with the advice %q, want %q", id, p.Kind, p.ForgetCommand(), want)
+		}
+	}
+}

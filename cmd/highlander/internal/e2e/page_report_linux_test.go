@@ -220,7 +220,7 @@ func (p *reportPage) testForget(t *testing.T) {
 		must(t, chromedp.Do(p.browser, chromedp.Navigate(test.url)))
 		expectText(t, p.browser, ".id.bad .body", "as an unreachable node may still be stopping$")
 
-		report.Pause = highlander.Pause{}
+		report.Pause, report.Missing = highlander.Pause{}, nil
 		p.showReport(report)
 		expectText(t, p.browser, ".id.bad .body", "which died, froze or was cut off"+test.offer+"$")
 	}
