@@ -146,6 +146,9 @@ func (a *alert) ending(last highlander.IDStatus, all []highlander.IDStatus) stri
 	isNamed := func(id highlander.IDStatus) bool { return id.ID == a.ID }
 	isAcknowledged := func(id highlander.IDStatus) bool {
 		job, _ := cron.DecodeStatus(id.Checkpoint)
+		if run, _ := job.LastRun(); a.Kind == problems.RunFailed && run.Acknowledged {
+			return true // a job that was retired has no AcknowledgedAt
+		}
 		return job.AcknowledgedAt.After(time.Unix(a.Since, 0)) && job.AcknowledgedAt.After(job.LastSuccess)
 	}
 

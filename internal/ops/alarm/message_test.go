@@ -3,6 +3,7 @@ package alarm
 import (
 	"testing"
 
+	"highlander"
 	"highlander/internal/crontab/cronline"
 	"highlander/internal/ops/problems"
 )
@@ -33,6 +34,17 @@ func TestSharedMessageHasTheFirstOutputThatIsNotEmpty(t *testing.T) {
 		}
 		if m := ofProblems(ids); m.Text != want || m.ID != "a" || m.Failure.Output != "why "+printedFrom {
 			t.Errorf("got %+v, want the text %q", m, want)
+		}
+	}
+}
+
+func TestFailureOfARetiredJobEndsAsAcknowledged(t *testing.T) {
+	const state = `{"cron":1,"last":"2027-03-01T00:00:00Z","results":[{"t":1,"o":"failed","a":1,"r":1}]}`
+	job := highlander.IDStatus{ID: "backup", Checkpoint: []byte(state)}
+	for kind, want := range map[problems.Kind]string{problems.RunFailed: "acknowledged", problems.NoHolder: "recovered"} {
+		a := &alert{ID: job.ID, Kind: kind}
+		if got := a.ending(job, nil); got != want {
+			t.Errorf("%s ends as %q, want %q", kind, got, want)
 		}
 	}
 }
