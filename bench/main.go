@@ -30,6 +30,7 @@ const (
 func main() {
 	fleet.Main(openServer, peers)
 	natsMain()
+	largeMain()
 	rounds := flag.Int("rounds", 30, "how often each measurement is made, if it is fast")
 	only := flag.String("only", "", "measure only these, with commas between: "+strings.Join(names(), ", "))
 	baseline := flag.String("baseline", "", "path of another highlander `program`, such as an older release, to measure in turns with this one")

@@ -16,6 +16,20 @@ import (
 	"highlander/internal/base/retry"
 )
 
+var quorumHosts = []string{"127.77.0.1", "127.77.0.2", "127.77.0.3"}
+
+// quorumEnviron returns the environment of a process on one of quorumHosts.
+func quorumEnviron(host string, quorum int, key string) []string {
+	url := fmt.Sprintf("gossip://%s:7946?join=%s&ports=8&quorum=%d", host, strings.Join(quorumHosts, ","), quorum)
+	return append(os.Environ(), "HIGHLANDER_CLUSTER="+url, "HIGHLANDER_KEY="+key)
+}
+
+func newKey() string {
+	key := make([]byte, 32)
+	_, _ = rand.Read(key) // it never fails
+	return hex.EncodeToString(key)
+}
+
 // idleHosts measures three embedded hosts with so many "highlander serve" each, and nothing to do.
 type idleHosts int
 
@@ -24,7 +38,7 @@ func quorumRows() (rows []measurement) {
 		title := fmt.Sprintf("three idle hosts with %d processes each", processes)
 		rows = append(rows, measurement{name: "quorum", title: title, ofProgram: processes.compare})
 	}
-	return rows
+	return append(rows, quorumKillRows()...)
 }
 
 // idleCost is what all processes use in a second.
@@ -52,25 +66,22 @@ func (perHost idleHosts) measure(ctx context.Context, program string, quorum int
 		}
 	}()
 
-	key := make([]byte, 32)
-	_, _ = rand.Read(key) // it never fails
-	hosts := []string{"127.77.0.1", "127.77.0.2", "127.77.0.3"}
+	key := newKey()
 	command := func(host string, args ...string) *exec.Cmd {
-		url := fmt.Sprintf("gossip://%s:7946?join=%s&ports=8&quorum=%d", host, strings.Join(hosts, ","), quorum)
 		cmd := exec.CommandContext(ctx, program, args...)
-		cmd.Env = append(os.Environ(), "HIGHLANDER_CLUSTER="+url, "HIGHLANDER_KEY="+hex.EncodeToString(key))
+		cmd.Env = quorumEnviron(host, quorum, key)
 		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 		return cmd
 	}
 	for _, id := range newIDs(int(perHost)) {
-		for _, host := range hosts {
+		for _, host := range quorumHosts {
 			node := command(host, "serve", "--id", id, "--", "sleep", "3600")
 			if err := node.Start(); err != nil {
 				return idleCost{}, err
 			}
 			nodes = append(nodes, node)
 		}
-		for command(hosts[0], "status", "--strict", "--check", id).Run() != nil {
+		for command(quorumHosts[0], "status", "--strict", "--check", id).Run() != nil {
 			if !retry.Sleep(ctx, 500*ms) {
 				return idleCost{}, fmt.Errorf("waiting for %s to run: %w", id, context.Cause(ctx))
 			}
