@@ -16,9 +16,9 @@ const (
 // command has left in another Unix session when it ended by itself, or an orphan that the guard cannot
 // attribute to a single run.
 type daemonState struct {
-	allowed     bool    // the command may leave daemons; from Message.AllowDaemons
+	allowed bool    // the command may leave daemons; from Message.AllowDaemons
 	endedAt Instant // when the main process ended by itself; 0 until then, or if it may not leave daemons
-	scanAt      Instant // when to scan for daemons next
+	scanAt  Instant // when to scan for daemons next
 
 	detached       bool // only daemons are left, and MsgDetached was sent
 	spareShared    bool // the stop must spare daemons that may also belong to another run
