@@ -88,6 +88,31 @@ func TestDaemonOutlivesItsRun(t *testing.T) {
 	}
 }
 
+func TestDaemonOfAFailedRunHasNoTimeOutAndIsNotDrained(t *testing.T) {
+	if !enterSandbox(t) {
+		return
+	}
+	for _, d := range daemons {
+		t.Run(d.name, func(t *testing.T) {
+			t.Parallel()
+			node := newHostFor(t, root, d.script).startCron(job{"job", timeout + " --drain 1h", d.script + "; exit 2"}, job{"timer", timeout, "sleep infinity"})
+			node.request("trigger", "job")
+			node.wantOutcome("job", 1, cron.Failed)
+			pid := node.awaitPIDs(1)[0]
+			node.request("trigger", "timer") // it times out later than the job would
+			node.wantOutcome("timer", 1, cron.TimedOut)
+			if !isRunning(pid) {
+				t.Fatal("a time-out has ended the daemon")
+			}
+
+			node.terminate()
+			if code := node.wait(); code != 0 || isRunning(pid) {
+				t.Errorf("the node has exited with %d; the daemon is running: %t", code, isRunning(pid))
+			}
+		})
+	}
+}
+
 func TestTransferThroughSharedMasterSurvivesOtherJobs(t *testing.T) {
 	if !enterSandbox(t) {
 		return
