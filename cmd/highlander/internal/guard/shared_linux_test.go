@@ -119,7 +119,7 @@ func TestEndOfARunSparesTheOthersInItsGuard(t *testing.T) {
 		words           string
 		processes, code int
 	}{
-		"daemon":                        {"fork-setsid parent-exit:3 fork-setsid", 2, 3},
+		"orphan of a running command":   {"fork-daemon fork-setsid", 4, 128 + 9},
 		"unmarked in the process group": {"unmark fork parent-exit:3", 1, 3},
 		"su in the foreground":          {"unmark fork-setsid", 2, 128 + 9},
 	} {
