@@ -19,6 +19,16 @@ func (e *evidence) deadRestingNodes(during Span) []*Process {
 	})
 }
 
+// longestRest returns the longest rest that p has stated, or zero if it has never rested.
+func (e *evidence) longestRest(p *Process) (longest time.Duration) {
+	for _, r := range e.Rests {
+		if r.Node == p.Node {
+			longest = max(longest, r.length())
+		}
+	}
+	return longest
+}
+
 // crowdRollCalls returns the spans in which new leases may have been paused after a switch-over, although all
 // nodes were alive. A roll call needs two renewals from each resting node, and the time between them grows with
 // the square of the crowd: see the section Crowds in docs/design/server-protocol.md.

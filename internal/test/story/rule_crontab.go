@@ -105,7 +105,8 @@ func (c *crontabRule) mayFindOldSession(p *Process) bool {
 		return true
 	}
 	return c.cluster.isServer() && slices.ContainsFunc(c.Processes, func(old *Process) bool {
-		return old.To <= p.From && c.outageOf(old, Span{old.To - c.cluster.ttl(), old.To}) != nil
+		expiry := c.longestRest(old) + c.cluster.ttl() // the lost session may state a rest
+		return old.To <= p.From && c.outageOf(old, Span{old.To - expiry, old.To}) != nil
 	})
 }
 
