@@ -52,10 +52,10 @@ type tracker struct {
 	// program before. It is reset after the first cluster report.
 	isFirstWatcher bool
 
-	failingSince  map[key]time.Time    // when an id's error was first seen, for ids not yet reported
-	passingSince  map[key]time.Time    // when an id's error was first absent, for ids already reported
-	lastFailureAt map[string]time.Time // the time of each id's last failure in the previous cluster report
-	recoveredAt   map[key]time.Time    // when --notify was told of an id's recovery; kept for relapseTime
+	failingSince map[key]time.Time    // when an id's error was first seen, for ids not yet reported
+	passingSince map[key]time.Time    // when an id's error was first absent, for ids already reported
+	failedRunAt  map[string]time.Time // the time of each id's failed run in the previous cluster report, or zero
+	recoveredAt  map[key]time.Time    // when --notify was told of an id's recovery; kept for relapseTime
 
 	lastSent Message // the last failure that this node passed directly to --on-failure
 
@@ -92,7 +92,7 @@ func (t *tracker) isIdle() bool {
 // resign makes this node a standby, because another node takes over the sending of messages. That node
 // continues the saved alerts, and this node keeps only the unsaved ones.
 func (t *tracker) resign() {
-	t.role, t.lastFailureAt = standby, nil
+	t.role, t.failedRunAt = standby, nil
 	clear(t.failingSince)
 	clear(t.passingSince)
 	t.warnings.resetTimers()
@@ -192,17 +192,13 @@ func (t *tracker) outlivesLastHolder(report highlander.Report) bool {
 // exception is the first cluster report of the program's first watcher: a failure that is already ReportAfter
 // old then gets a message, because it presumably began before --on-failure was configured.
 func (t *tracker) alertOnFailures(now time.Time, ids []highlander.IDStatus) (messages []Message) {
-	before := t.lastFailureAt
-	t.lastFailureAt = make(map[string]time.Time, len(ids))
+	before := t.failedRunAt
+	t.failedRunAt = make(map[string]time.Time, len(ids))
 	for _, id := range ids {
 		k, f := keyOf(id), id.Failure
-		if f == nil {
-			t.lastFailureAt[id.ID] = time.Time{}
-			continue
-		}
-		t.lastFailureAt[id.ID] = f.Time
+		t.failedRunAt[id.ID] = timeOfFailedRun(f)
 
-		// A failed run is new if it is more recent than the id's failure in the previous cluster report.
+		// A failed run is new if it is more recent than the id's failed run in the previous cluster report.
 		// Compare the times, because the job's next run may already have succeeded. If the previous report did
 		// not have the id, or this node has just become the reporter, a run is new if it failed within the last
 		// recoverAfter. That opens no second alert: if the previous reporter saw so recent a failure, its alert
@@ -212,7 +208,7 @@ func (t *tracker) alertOnFailures(now time.Time, ids []highlander.IDStatus) (mes
 			last = now.Add(-recoverAfter)
 		}
 		kind := t.program.reportedFailure(id)
-		if f.Time.After(last) && !f.Tick.IsZero() {
+		if timeOfFailedRun(f).After(last) {
 			kind = problems.RunFailed
 			delete(t.passingSince, k)
 		}
@@ -226,6 +222,16 @@ func (t *tracker) alertOnFailures(now time.Time, ids []highlander.IDStatus) (mes
 		}
 	}
 	return messages
+}
+
+// timeOfFailedRun returns the time of f if f is a failed run, and otherwise zero. The time of another failure,
+// such as the error of an ineligible node, does not show which runs are new: the job's next holder can record an
+// interrupted run afterwards, with an earlier time.
+func timeOfFailedRun(f *highlander.Failure) time.Time {
+	if f == nil || f.Tick.IsZero() {
+		return time.Time{}
+	}
+	return f.Time
 }
 
 // alertOnSentRuns opens alerts for the failed runs that this node has passed directly to --on-failure, given by

@@ -176,6 +176,21 @@ func TestRunThatFailsBetweenTwoRoundsGetsARecovery(t *testing.T) {
 	b.expect(time.Minute)
 }
 
+// An interrupted run is recorded by the job's next holder, with a time before the vacancy.
+func TestRunThatIsOlderThanTheErrorOfAnIneligibleNodeGetsARecovery(t *testing.T) {
+	b := newBench(t, "job")
+	b.expect(interval)
+	b.fail("job", highlander.Failure{Tick: b.now})
+	interrupted := b.ids["job"]
+
+	b.now = b.now.Add(15 * time.Second)
+	b.fail("job", highlander.Failure{Error: "not eligible"})
+	b.expect(interval)
+
+	b.ids["job"] = interrupted
+	b.expect(time.Minute, "job: recovered (last run failed")
+}
+
 func TestJobsShareOneMessageAndOneRecovery(t *testing.T) {
 	ids := jobIDs(200)
 	b := newBench(t, ids...)

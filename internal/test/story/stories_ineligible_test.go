@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"highlander"
+	"highlander/internal/ops/problems"
 )
 
 var ineligibleOnB = Program{Workers: []Worker{{Child: Child{ID: "worker", Ineligible: []Host{"b"}}}}}
@@ -37,4 +38,17 @@ func TestIneligibleReplicasDoNotTakeTheLeaseInTurn(t *testing.T) {
 		Quiet:    minute,
 	}
 	playOn(t, []Kind{Polling}, s, mustEndWithARecord)
+}
+
+// The error of b's check is stored between the kill and the record of the interrupted run. The late tick
+// then succeeds before b's next round.
+func TestRunThatWasKilledOnTheOnlyEligibleReplicaIsReported(t *testing.T) {
+	job := Job{Child: Child{ID: "job", Ineligible: []Host{"b"}}, Every: 15 * second, Takes: second}
+	s := Story{
+		Program:  Program{Jobs: []Job{job}, Messages: true},
+		Replicas: replicasOn("b", "a"),
+		Events:   []Event{{After: 30 * second, Action: Kill{Replica: 1, RestartAfter: 18100 * ms}}},
+		Quiet:    minute,
+	}
+	playOn(t, []Kind{InMemory}, s, expectOneIncident("job", problems.RunFailed))
 }
