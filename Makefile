@@ -192,7 +192,7 @@ soak-oldest-others soak-newest-others: soak-%-others:
 soak-old-servers: test-old-servers
 
 soak-properties:
-	$(TEST) . ./cron
+	$(TEST) . ./cron ./memory
 
 # Each simulation has two parts. soak-safety-* runs only the tests that draw seeds, and ignores the rules
 # about waits, status and messages. soak-waits-* runs all tests with all rules, and labels each violation.

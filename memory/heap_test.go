@@ -16,10 +16,10 @@ import (
 const maxGrowth = 64 << 10
 
 // expectFlat repeats round, and fails if that leaves anything on the heap. The soak check has a hundred
-// times the rounds.
+// times the rounds, except under the race detector, where they would take too long.
 func expectFlat(t *testing.T, rounds int, round func()) {
 	t.Helper()
-	if suite.Soak {
+	if suite.Soak && !suite.Race {
 		rounds *= 100
 	}
 	for range 100 {
