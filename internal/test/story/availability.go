@@ -195,7 +195,9 @@ func (e *evidence) watchedBy(silent *Process, since, length time.Duration) time.
 
 // servesAny reports whether a process waits for some id, and so watches the server.
 func (e *evidence) servesAny(p *Process) bool {
-	return slices.ContainsFunc(e.children, func(child Child) bool { return !e.mayBeIneligible(child, p, Span{p.From, p.From}) })
+	start := Span{p.From, p.From}
+	servesCrontab := e.program.Crontab != nil && !e.isUnmounted(p.Host, start)
+	return servesCrontab || slices.ContainsFunc(e.children, func(child Child) bool { return !e.mayBeIneligible(child, p, start) })
 }
 
 // connected returns when a process served its ids and could reach the server.
