@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"highlander"
+	"highlander/internal/ops/problems"
 	"highlander/internal/test/suite"
 )
 
@@ -14,12 +16,19 @@ import (
 // expectVerdict requires a violation with the given text if want is true, and otherwise no violation at all.
 func expectVerdict(t *testing.T, j *Journal, text string, want bool) {
 	t.Helper()
-	violations := Check(j)
-	switch {
-	case !want && len(violations) > 0:
+	if want {
+		expectFinding(t, j, text, true)
+	} else if violations := Check(j); len(violations) > 0 {
 		t.Error(Report(j, violations))
-	case want && !slices.ContainsFunc(violations, func(v Violation) bool { return strings.Contains(v.Text, text) }):
-		t.Errorf("no rule reports %q; the violations are %v\n%v", text, violations, j)
+	}
+}
+
+// expectFinding is like expectVerdict, but ignores the violations that do not contain the text.
+func expectFinding(t *testing.T, j *Journal, text string, want bool) {
+	t.Helper()
+	violations := Check(j)
+	if got := slices.ContainsFunc(violations, func(v Violation) bool { return strings.Contains(v.Text, text) }); got != want {
+		t.Errorf("a rule reports %q: %v, want %v; the violations are %v\n%v", text, got, want, violations, j)
 	}
 }
 
@@ -94,4 +103,63 @@ func TestStatusMayAdviseToForgetOnlyIfEndedProcessesFillTheHistory(t *testing.T)
 	worker := &last(j.Snapshots).IDs[0]
 	worker.History = worker.History[:historyLength-1]
 	expectVerdict(t, j, "status advises", true)
+}
+
+func TestLowerPriorityMayFollowAnOutageOnlyIfABetterHeirHasDied(t *testing.T) {
+	t.Parallel()
+	for priorityOfHeir, isWrong := range map[int]bool{3: false, 1: true} {
+		placement := Placement{Priority: map[Host]int{"a": 2, "b": 0, "c": priorityOfHeir}}
+		j := Play(t, Story{
+			Cluster:  Cluster{Kind: Notifying},
+			Program:  Program{Workers: []Worker{{Child: Child{ID: "worker", Placement: placement}}}},
+			Replicas: replicasOn("a", "b", "c"),
+			Events:   []Event{{After: 10 * second, Action: Kill{Replica: 2}}, {After: second, Action: Refuse{20 * second}}},
+			Quiet:    30 * second,
+		})
+		last(j.Runs).Process = j.Processes[1]
+		expectFinding(t, j, "has a higher priority", isWrong)
+	}
+}
+
+func TestStatusMayShowTheCopyOfADeadNodeOnlyForItsRestAndATTL(t *testing.T) {
+	t.Parallel()
+	j := Play(t, Story{
+		Cluster:  Cluster{Kind: Notifying, CrowdSize: 2},
+		Program:  Program{Crontab: &Crontab{Lines: []Line{{Job: Job{Child: Child{ID: "line"}, Every: minute, Takes: second}}}}},
+		Replicas: replicasOn("a", "b", "c", "d", "e"),
+		Events: []Event{
+			{After: 10 * second, Action: Join{"f", oldVersion}}, // neither the holder nor the heir
+			{After: 10 * second, Action: Spoil{Replica: 5}},
+			{After: 5 * second, Action: Kill{Replica: 5}},
+		},
+		Quiet: 20 * second,
+	})
+	j.Snapshots[3].Members = j.Snapshots[2].Members
+	killed := last(j.Processes)
+	for rest, isWrong := range map[time.Duration]bool{12 * second: false, 3 * second: true} {
+		j.Rests = []Rest{{Node: killed.Node, Span: Span{killed.To, killed.To + rest}}}
+		expectFinding(t, j, "the copies of the crontab", isWrong)
+	}
+}
+
+func TestRecoveryMayBeMissingAfterADowntimeOnlyIfTheFailureWasLost(t *testing.T) {
+	suite.NeedCI(t)
+	t.Parallel()
+	job := Job{Child: Child{ID: "job"}, Every: 30 * second, Takes: 20 * second, Drain: -1}
+	j := Play(t, Story{
+		Cluster:  Cluster{Kind: Embedded, NoPorts: true},
+		Program:  Program{Jobs: []Job{job}, Messages: true},
+		Replicas: replicasOn("a", "b", "c"),
+		Events:   []Event{{After: 30 * second, Action: Downtime{10 * second}}},
+		Quiet:    2 * minute,
+	})
+	run := j.Runs[0]
+	sent := &Message{At: run.To, Process: run.Process, IsImmediate: true}
+	sent.ID, sent.Kind, sent.Failure.Time = job.ID, problems.RunFailed, epoch.Add(run.To)
+	j.Messages = []*Message{sent}
+
+	for _, stored := range []*highlander.Failure{nil, &sent.Failure} {
+		last(j.Snapshots).IDs[0].Failure = stored
+		expectFinding(t, j, "it works again", stored != nil)
+	}
 }

@@ -205,7 +205,9 @@ func (c messagesRule) checkEndIsReported(id string) {
 		return
 	}
 
-	messages := filter(c.messagesOf(id), func(m *Message) bool { return m.At <= end.At && !c.isKilledBeforeRecovery(m) })
+	messages := filter(c.messagesOf(id), func(m *Message) bool {
+		return m.At <= end.At && !c.isKilledBeforeRecovery(m) && !c.isLostWithTheQuorum(m)
+	})
 	if len(messages) > 0 && !last(messages).IsRecovery && !c.endedUnwatched(last(messages)) {
 		c.failf(id, end.At, "it works again, and that is not reported")
 	}
@@ -226,6 +228,17 @@ func (c messagesRule) isKilledBeforeRecovery(m *Message) bool {
 	// One round notices the end of the error, and another sends the recovery.
 	reconnected := c.untilReconnected(c.outageOf(m.Process, Span{m.At, m.At})).To
 	return m.Process.To-recoverAfter-2*roundInterval < reconnected
+}
+
+// isLostWithTheQuorum reports whether a run has failed in a shutdown that also ended the quorum, and the cluster
+// has no record of that failure afterwards. Only a coordinator stores a failure, and saving an alert needs the
+// quorum: see "Known limits" in docs/design/embedded-protocol.md.
+func (c messagesRule) isLostWithTheQuorum(m *Message) bool {
+	if c.cluster.Kind != Embedded || !m.IsImmediate || m.At < m.Process.Stopping || c.outageOf(m.Process, Span{m.At, m.At}) == nil {
+		return false
+	}
+	stored := last(c.Snapshots).Status(m.ID).Failure
+	return stored == nil || stored.Time.Before(m.Failure.Time)
 }
 
 // endedUnwatched reports whether a failed run was followed by a success within moments, while the

@@ -150,10 +150,20 @@ func (c restRule) checkRegained(child Child) {
 		p, gap := lost.Process, Span{lost.Told, next.From}
 		outages := filter(c.Outages, func(o *Outage) bool { return o.affects(p) && c.untilReconnected(o).overlaps(gap) })
 		waited := p.serving().covers(gap) && !c.mayBeIneligible(child, p, gap) && !c.mayHaveGivenUp(child, p, gap.To)
-		if len(outages) == 1 && outages[0].Only == nil && waited {
+		if len(outages) == 1 && outages[0].Only == nil && waited && !c.mayAwaitDeadHeir(child, p, gap) {
 			c.failf(child.ID, next.From, "after the outage it starts on %v, though %v has a higher priority", next.Process, p)
 		}
 	}
+}
+
+// mayAwaitDeadHeir reports whether the record of an id may have named a dead heir that outranks the last holder.
+// After an outage, the last holder waits for such an heir as long as the other nodes do, and so loses its lead
+// over them: see "Which node is next" in docs/reference/placement.md.
+func (c restRule) mayAwaitDeadHeir(child Child, holder *Process, gap Span) bool {
+	return slices.ContainsFunc(c.Processes, func(heir *Process) bool {
+		left, isLeft := c.sessionLeftBy(heir, 0)
+		return isLeft && left.overlaps(gap) && child.Placement.compare(heir, holder) > 0
+	})
 }
 
 // mayHaveGivenUp reports whether a process may go last at t for another reason than an outage.

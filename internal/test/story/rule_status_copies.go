@@ -42,14 +42,16 @@ func (c statusRule) checkCopies(s status) {
 }
 
 // steadyProcesses returns the processes that run at a snapshot, and whether the cluster has had the
-// time to learn of their last change.
+// time to learn of their last change. A process that has died in a rest stays listed, with its copy,
+// until its session expires.
 func (c statusRule) steadyProcesses(s status) (running []*Process, isSteady bool) {
 	recently := Span{s.at - handOverTime, s.at}
 	running = filter(c.Processes, func(p *Process) bool { return p.overlaps(recently) })
 	hasChanged := func(p *Process) bool {
 		return !p.serving().covers(recently) || p.copyAt(s.at).From > recently.From
 	}
-	isSteady = c.program.Crontab != nil && c.isCalm(crontabName, recently) && !slices.ContainsFunc(running, hasChanged)
+	isCalm := c.isCalm(crontabName, recently) && len(c.deadRestingNodes(recently)) == 0
+	isSteady = c.program.Crontab != nil && isCalm && !slices.ContainsFunc(running, hasChanged)
 	return running, isSteady && s.Holder.Since.Sub(epoch) < recently.From
 }
 
