@@ -258,9 +258,9 @@ func (f *folder) beginWrite(state NodeState, limit int) *Write {
 	if f.unwritten.len() > 0 || state.Synced.At == 0 {
 		state.Synced = f.state.Synced
 	}
-	// Include the NodeState if it has changed. One such change is a new count of checkpoints in state.Synced,
-	// when an id gets its first checkpoint. Node.Restore discards a SyncMark whose count differs from the number
-	// of checkpoints in the folder. So the new count must go into the same Write as the new checkpoint.
+	// Include the NodeState if the written copy is out of date. In particular, an id's first checkpoint must go
+	// into the same Write as the new count of checkpoints in state.Synced, because Node.Restore discards a
+	// SyncMark whose count differs from the number of checkpoints in the folder.
 	if f.stateStale || state.Synced.supersedes(f.state.Synced) || !slices.Equal(state.Others, f.state.Others) {
 		f.state, f.stateStale = state, false
 		w.Node = new(state)

@@ -60,7 +60,8 @@ func (n *Node) continueSave(save waitingSave, err error) {
 }
 
 // confirmWhenWritten handles a message in which the coordinator asks this follower to store a save. The
-// confirmation is sent once the save's record is on disk.
+// confirmation is sent once the save's record is on disk, or its write has failed or timed out (rule Bad disk).
+// A node without a state folder confirms at once.
 func (n *Node) confirmWhenWritten(m Message) {
 	var id string
 	if len(m.Records) > 0 {

@@ -203,8 +203,8 @@ type SilentPeer struct {
 // SilentPeers returns the nodes that do not answer, but whose processes are not known to have ended.
 func (n *Node) SilentPeers() (silent []SilentPeer) {
 	// Two followers rarely talk to each other while memberlist reports both alive. The last contact with a node
-	// can therefore be long before its failure, and would overstate the silence. So date the silence at most one
-	// time-out before this node noticed it.
+	// can therefore be long before its failure, and would overstate the silence. So report that the silence began
+	// at the last contact, or one time-out before this node noticed the silence, whichever is later.
 	since := func(contactAt, noticedAt time.Duration) time.Time {
 		return n.clock.display(max(contactAt, noticedAt-n.detector.timeout))
 	}

@@ -9,8 +9,8 @@ import (
 	"highlander/internal/placement"
 )
 
-// peer is what this node knows about one node, which may be this node itself. The parts of Node share the
-// peers, but a field that is owned by a part is written only by that part.
+// peer is what this node knows about one node, which may be this node itself. Every part of Node may read all
+// fields. A comment "Owned by" names the only part that may write the fields below it.
 type peer struct {
 	// Owned by members.
 	Peer

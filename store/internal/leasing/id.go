@@ -43,8 +43,9 @@ type idState struct {
 }
 
 // doubt pauses the id until the given instant if its record was deleted or reverted, because the real holder
-// may still be running its child (rule Doubt). Such a record shows a different lease without a higher token.
-// The first argument is the newly reported value of the record. Call doubt before idState.apply.
+// may still be running its child (rule Doubt). next is the newly reported value of the record. It reveals
+// such an edit if its holder or token has changed, but its token does not exceed id.topToken. Call doubt
+// before idState.apply.
 func (id *idState) doubt(next *idValue, lostWrites bool, until Instant) {
 	isSameLease := next.Holder == id.Holder && next.Token == id.Token
 	if isSameLease || next.Token > id.topToken {

@@ -167,9 +167,9 @@ func (n *Node) repair(id *idState, notBefore Instant) Instant {
 }
 
 // recordPause updates the record of an id during a long pause, so that "highlander status" stays accurate. If
-// this node is the holder, it notes in the record that no child is running. Otherwise it becomes the heir if
-// there is none. recordPause first waits for idleDelay, because most pauses are too short to be worth a
-// write.
+// this node is the holder, it notes in the record that no child is running. If another live session holds the
+// id and there is no heir, this node becomes the heir. recordPause first waits for idleDelay, because most
+// pauses are too short to be worth a write.
 func (n *Node) recordPause(id *idState) Instant {
 	at := max(id.changedAt, n.watch.startedAt).Add(idleDelay)
 	switch {
