@@ -212,11 +212,6 @@ func (r *commandRun) onDetached(ctx context.Context, daemons []guardproc.Process
 	if r.task.Daemons == nil {
 		return ctx
 	}
-	// The result of a failed command includes its last lines, which may still be in the pipe. Waiting
-	// for the end of the output is not possible, because a daemon may keep the pipe open.
-	if r.exit.Code != 0 {
-		time.Sleep(backgroundDelay)
-	}
 	return r.task.Daemons.Detach(r.exit)
 }
 

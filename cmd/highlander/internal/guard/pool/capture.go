@@ -15,6 +15,7 @@ import (
 // it to highlander's streams. Standard output and standard error share the pipe.
 type Capture struct {
 	source  *source
+	tail    streamTail
 	reading sync.WaitGroup
 }
 
@@ -24,7 +25,8 @@ func StartCapture() (*Capture, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Capture{source: &source{read: read, write: write, tail: &streamTail{verbatim: true}}}
+	c := &Capture{tail: streamTail{verbatim: true}}
+	c.source = &source{read: read, write: write, tail: &c.tail}
 	c.reading.Go(func() { _, _ = io.Copy(io.Discard, c.source) }) // returns when Close closes the pipe
 	return c, nil
 }
@@ -38,13 +40,13 @@ func (c *Capture) Attach(opts guard.Options) guard.Options {
 // BeginRun discards the output of earlier runs, so that [Capture.Tail] returns only new output.
 func (c *Capture) BeginRun() {
 	c.source.readAhead(false)
-	c.source.tail.reset()
+	c.tail.reset()
 }
 
 // Tail returns the last 4 KiB that were written to the pipe since BeginRun, unchanged. It does not block.
 func (c *Capture) Tail() string {
 	c.source.readAhead(false)
-	return c.source.tail.String()
+	return c.tail.String()
 }
 
 // Close closes the pipe, and so stops capturing. Call it after the command's last run.

@@ -16,6 +16,7 @@ type output struct {
 	run            runName
 	tail           *Tail
 	stdout, stderr *os.File // the write ends; stderr is nil if both streams share one pipe
+	sources        []*source
 
 	copying sync.WaitGroup
 	ctx     context.Context // canceled by drop, to discard the output that is not copied yet
@@ -69,13 +70,23 @@ func (o *output) pipeTo(s sink, tail io.Writer) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
+	pipe := &source{read: r, tail: tail}
+	o.sources = append(o.sources, pipe)
 	o.copying.Go(func() {
 		closePipe := func() { _ = r.Close() }
 		defer closePipe()
 		defer context.AfterFunc(o.ctx, closePipe)()
-		s.copy(o.ctx, o.run, io.TeeReader(r, tail))
+		s.copy(o.ctx, o.run, pipe)
 	})
 	return w, nil
+}
+
+// completeTail adds the output that is still in the pipes to the tail, without waiting for the sinks.
+// Call it before the tail is used for the run's result.
+func (o *output) completeTail() {
+	for _, s := range o.sources {
+		s.readAhead(false)
+	}
 }
 
 // closeWriters closes highlander's copies of the pipes' write ends. It is safe if they are nil or
@@ -99,6 +110,7 @@ func (p *Pool) finishOutput(out *output) {
 	case <-copied:
 		return
 	case <-time.After(async.FlushTime):
+		out.completeTail()
 	}
 
 	select {

@@ -3,10 +3,14 @@
 package pool
 
 import (
+	"context"
 	"io"
+	"log/slog"
 	"strconv"
 	"strings"
 	"testing"
+
+	"highlander/cmd/highlander/internal/guard"
 )
 
 // rest returns all that was written to the stream and not read.
@@ -98,4 +102,44 @@ func TestJobSucceedsThoughTheReaderIsGone(t *testing.T) {
 	p := startPool(t)
 	_ = p.stdout.r.Close()
 	p.start(t, script(`seq 100000`)).mustEnd(t, 0, nil)
+}
+
+func TestTailIsCompleteAtEachResultThoughTheReaderIsStuck(t *testing.T) {
+	t.Parallel()
+	for name, prefix := range map[string]string{"exit": "", "background": "sleep 1000 &", "daemon": "setsid sh -c 'sleep 1000 &';"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p := startPool(t)
+			tails := make(chan string, 3)
+
+			// These lines fit into the run's pipe, but their log records do not fit into the stream.
+			req := script(prefix + ` seq 5000; echo last; exit 3`)
+			req.RawOutput, req.Tail = false, new(Tail)
+			req.Background = func(guard.Exit) { tails <- req.Tail.String() }
+			req.Daemons = &guard.Daemons{
+				Allowed:    true,
+				KeepsLease: func(error) bool { return false },
+				Detach: func(guard.Exit) context.Context {
+					tails <- req.Tail.String()
+					return t.Context()
+				},
+			}
+			p.log = slog.New(slog.DiscardHandler) // this logger must not block
+			r := p.start(t, req)
+			t.Cleanup(func() { await(t, r.ended) })
+			if prefix == "" {
+				r.mustEnd(t, 3, nil)
+				tails <- req.Tail.String()
+			}
+
+			if tail := await(t, tails); !strings.HasSuffix(tail, "\n5000\nlast\n") {
+				t.Errorf("the tail ends with %q", tail[max(0, len(tail)-20):])
+			}
+			for i := 1; i <= 5000; i++ {
+				if line := p.stderr.line(t); !strings.HasSuffix(line, " line="+strconv.Itoa(i)) {
+					t.Fatalf("line %d of the log is %q", i, line)
+				}
+			}
+		})
+	}
 }

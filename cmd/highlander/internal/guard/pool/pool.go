@@ -7,7 +7,7 @@
 // and the run is not finished until it has ended, unless it is a daemon: see [guard.Daemons].
 //
 // A command that runs repeatedly under one [guard.Client] needs no Pool, and keeps the same pipes for
-// all its runs (relay_source.go). A [Relay] copies the output of the command of "highlander serve" or
+// all its runs (source.go). A [Relay] copies the output of the command of "highlander serve" or
 // "highlander run" to highlander's streams, and a [Capture] collects the output of a check.
 //
 // A [Tail] keeps the last lines of a run's output, which are shown with the run's failure.
@@ -70,7 +70,7 @@ type Request struct {
 	Deadline func() time.Time
 
 	// These fields have the same meaning as in [guard.Task]. The callbacks run on the goroutine that
-	// called Run.
+	// called Run. When Background or Daemons.Detach is called, Tail has received all output so far.
 	Started    func(pid int)
 	Hanging    func()
 	Background func(guard.Exit)
@@ -131,7 +131,7 @@ func (p *Pool) Run(ctx context.Context, req Request) (guard.Exit, error) {
 	}
 	defer p.finishOutput(out)
 
-	return p.group.Run(ctx, guard.Task{
+	task := guard.Task{
 		Command:     req.Command,
 		Input:       in.reader,
 		Output:      out.stdout,
@@ -144,11 +144,23 @@ func (p *Pool) Run(ctx context.Context, req Request) (guard.Exit, error) {
 				req.Started(pid)
 			}
 		},
-		Hanging:    req.Hanging,
-		Background: req.Background,
-		Daemons:    req.Daemons,
-		Logger:     p.log.With("id", out.run.id, "tick", out.run.tick),
-	})
+		Hanging: req.Hanging,
+		Logger:  p.log.With("id", out.run.id, "tick", out.run.tick),
+	}
+	if req.Background != nil {
+		task.Background = func(exit guard.Exit) {
+			out.completeTail()
+			req.Background(exit)
+		}
+	}
+	if req.Daemons != nil {
+		task.Daemons = new(*req.Daemons)
+		task.Daemons.Detach = func(exit guard.Exit) context.Context {
+			out.completeTail()
+			return req.Daemons.Detach(exit)
+		}
+	}
+	return p.group.Run(ctx, task)
 }
 
 // Close kills the pool's guards, and waits up to [async.FlushTime] for the remaining output to be

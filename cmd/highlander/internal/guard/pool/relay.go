@@ -16,6 +16,10 @@ import (
 	"highlander/internal/base/async"
 )
 
+// maxAtomicWrite is PIPE_BUF on Linux: the longest write to a pipe that is never interleaved with the
+// writes of other processes.
+const maxAtomicWrite = 4096
+
 // Relay copies the output of a command that runs repeatedly under one guard to highlander's streams,
 // unchanged, and keeps the last lines. If the command prints faster than highlander's output is read,
 // the command blocks. Of the Relay's methods, only [Relay.Close] waits for the reader of highlander's
@@ -67,7 +71,9 @@ func (r *Relay) open(stream *os.File, tail *streamTail) (*os.File, error) {
 	s := &source{read: read, write: write, stream: stream, tail: tail, progress: r.progress}
 	r.sources = append(r.sources, s)
 	r.env = append(r.env, journalEnviron(stream, write)...)
-	r.copying.Go(func() { _, _ = io.Copy(directSink{stream}, s) }) // returns only after Close is called
+	r.copying.Go(func() {
+		_, _ = io.CopyBuffer(directSink{stream}, s, make([]byte, maxAtomicWrite)) // returns only after Close is called
+	})
 	return write, nil
 }
 

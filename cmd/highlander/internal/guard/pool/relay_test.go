@@ -91,6 +91,8 @@ func TestRelayMakesTheCommandWaitForItsReaderAndClosesWithoutIt(t *testing.T) {
 	both := newStream(t)
 	r, err := StartRelay(both.w, both.w)
 	suite.Must(t, err)
+	const pipeSize = 64 << 10 // the default capacity of a pipe on Linux
+
 	write(t, r.stdout, strings.Repeat("x", pipeSize+maxAtomicWrite)) // the next write may time out before its first byte
 	suite.Must(t, r.stdout.SetWriteDeadline(time.Now().Add(200*time.Millisecond)))
 	if n, err := r.stdout.Write(make([]byte, maxPending)); err == nil {

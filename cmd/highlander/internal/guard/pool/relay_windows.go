@@ -3,6 +3,7 @@ package pool
 import (
 	"context"
 	"errors"
+	"io"
 	"os"
 
 	"highlander/cmd/highlander/internal/guard"
@@ -27,3 +28,11 @@ func (*Capture) Attach(opts guard.Options) guard.Options { return opts }
 func (*Capture) BeginRun()                               {}
 func (*Capture) Tail() string                            { return "" }
 func (*Capture) Close()                                  {}
+
+type source struct {
+	read *os.File
+	tail io.Writer
+}
+
+func (*source) Read([]byte) (int, error) { return 0, errors.ErrUnsupported }
+func (*source) readAhead(bool)           {}

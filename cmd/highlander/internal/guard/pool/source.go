@@ -12,24 +12,18 @@ import (
 	"time"
 )
 
-const (
-	pipeSize   = 64 << 10 // the default capacity of a pipe on Linux
-	maxPending = 4 << 20  // how much output readAhead buffers while nobody reads highlander's output
+// maxPending is how much output readAhead buffers while nobody reads highlander's output.
+const maxPending = 4 << 20
 
-	// maxAtomicWrite is PIPE_BUF on Linux: the longest write to a pipe that is never interleaved with
-	// the writes of other processes.
-	maxAtomicWrite = 4096
-)
-
-// source is the pipe or pseudo-terminal from which a [Relay] or a [Capture] reads a command's output.
-// It stays open between runs, so no end of file shows that all output of a run has reached the tail,
-// which keeps its last lines. And the goroutine that calls Read may be blocked in a write to
-// highlander's output. So before the tail is used, readAhead moves all available output into the tail,
-// and into a buffer for Read.
+// source is the pipe or pseudo-terminal from which a command's output is read. A [Relay] or a [Capture]
+// keeps it open between runs, and so may a daemon. Then no end of file shows that all output of a run has
+// reached the tail, which keeps its last lines. And the goroutine that calls Read may be blocked in a
+// write to highlander's output. So before the tail is used, readAhead moves all available output into
+// the tail, and into a buffer for Read.
 type source struct {
-	read, write *os.File // the two ends; read is in non-blocking mode
-	stream      *os.File // highlander's stream to which the output is copied; nil for a Capture
-	tail        *streamTail
+	read, write *os.File // the two ends; read is in non-blocking mode, and write is nil in a Pool
+	stream      *os.File // highlander's stream to which the output is copied; nil except in a Relay
+	tail        io.Writer
 	progress    chan<- struct{}
 
 	mu      sync.Mutex
@@ -55,7 +49,7 @@ func (s *source) Read(p []byte) (n int, err error) {
 		// conn.Read also reports a closed file.
 		_ = s.read.SetReadDeadline(time.Time{})
 		err := conn.Read(func(fd uintptr) bool {
-			n, ended = s.nextChunk(int(fd), p[:min(len(p), maxAtomicWrite)])
+			n, ended = s.nextChunk(int(fd), p)
 			return n > 0 || ended
 		})
 		if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -73,9 +67,10 @@ func (s *source) nextChunk(fd int, p []byte) (n int, ended bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// Read from the pipe only when little output is pending. With a slow reader the pipe then fills up
-	// and the command blocks, instead of the buffer growing.
+	// and the command blocks, instead of the buffer growing. Read more than fits into p, to learn whether
+	// the output continues.
 	if s.pending.Len() < len(p) {
-		s.fill(fd, pipeSize)
+		s.fill(fd, 2*len(p))
 	}
 
 	if s.pending.Len() > len(p) {
@@ -108,14 +103,15 @@ func (s *source) readAhead(last bool) {
 	_ = s.read.SetReadDeadline(time.Now())
 }
 
-// fill reads from fd into the tail and into s.pending, until the pipe is empty or at least limit bytes
-// are pending. The caller must hold mu.
+// fill reads from fd into the tail and into s.pending, until the pipe is empty or limit bytes are
+// pending. The caller must hold mu.
 func (s *source) fill(fd, limit int) {
 	for !s.ended && s.pending.Len() < limit {
-		s.pending.Grow(pipeSize)
-		chunk := s.pending.AvailableBuffer()[:pipeSize]
-		n, _ := syscall.Read(fd, chunk) // an empty pipe gives EAGAIN, never EOF, because s.write stays open
+		s.pending.Grow(initialBufferSize)
+		chunk := s.pending.AvailableBuffer()[:min(s.pending.Available(), limit-s.pending.Len())]
+		n, err := syscall.Read(fd, chunk)
 		if n <= 0 {
+			s.ended = err == nil // an empty pipe gives EAGAIN for as long as it has a writer
 			return
 		}
 		_, _ = s.tail.Write(chunk[:n])
