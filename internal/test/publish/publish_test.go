@@ -255,14 +255,16 @@ func useProxy(t *testing.T, host, proxy string) {
 	})
 }
 
-// command returns what a command printed, without the last line's end.
+// command returns a command's standard output without its final newline. Standard error is kept apart,
+// because the go command reports its downloads there.
 func command(t *testing.T, directory, name string, args ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), name, args...)
-	cmd.Dir = directory
-	out, err := cmd.CombinedOutput()
+	var stderr strings.Builder
+	cmd.Dir, cmd.Stderr = directory, &stderr
+	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
+		t.Fatalf("%s %s: %v\n%s%s", name, strings.Join(args, " "), err, out, &stderr)
 	}
 	return strings.TrimSuffix(string(out), "\n")
 }
