@@ -32,14 +32,21 @@ func StartEtcd(members int, args ...string) (*Etcd, error) {
 	if wantedRelease("etcd") != "" {
 		return StartEtcdProgram("etcd", members, args...)
 	}
-	build := exec.Command("go", "tool", "-n", "go.etcd.io/etcd/server/v3")
-	build.Env = append(build.Environ(), "GOWORK=auto") // even if the test runs without the workspace
-	program, err := build.Output()
+	program, err := buildEtcd()
 	if err != nil {
 		return nil, fmt.Errorf("build etcd: %w", err)
 	}
-	return StartEtcdProgram(strings.TrimSpace(string(program)), members, append([]string{"--unsafe-no-fsync"}, args...)...)
+	return StartEtcdProgram(program, members, append([]string{"--unsafe-no-fsync"}, args...)...)
 }
+
+// buildEtcd returns the path of the workspace's etcd. It runs once, because parallel go commands would
+// each compile the same packages.
+var buildEtcd = sync.OnceValues(func() (string, error) {
+	build := exec.Command("go", "tool", "-n", "go.etcd.io/etcd/server/v3")
+	build.Env = append(build.Environ(), "GOWORK=auto") // even if the test runs without the workspace
+	program, err := build.Output()
+	return strings.TrimSpace(string(program)), err
+})
 
 // StartEtcdProgram is StartEtcd for an installed program, such as an older version.
 func StartEtcdProgram(program string, members int, args ...string) (*Etcd, error) {
