@@ -51,13 +51,17 @@ func (l *Lab) awaitResting(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, restWithin)
 	defer cancel()
 
+	last := "no read of the sessions has completed"
 	for {
 		sessions, err := l.readSessions(ctx)
 		if err == nil && slices.ContainsFunc(bytes.Split(sessions, []byte("\n")), l.isRestingSession) {
 			return nil
 		}
+		if ctx.Err() == nil { // a read that the time-out has killed shows nothing
+			last = fmt.Sprintf("the last read of the sessions (error: %v) printed:\n%s", err, sessions)
+		}
 		if pause(ctx, 500*time.Millisecond) != nil {
-			return fmt.Errorf("no node rests (error: %v); the sessions are:\n%s", err, sessions)
+			return fmt.Errorf("no node rests; %s", last)
 		}
 	}
 }

@@ -155,8 +155,7 @@ func runLab(t *testing.T, cfg Config, kinds []Kind, faults int) Record {
 	cfg.Nodes, cfg.Shutdown = cmp.Or(cfg.Nodes, 3), time.Second
 	l := newLab(t, cfg)
 	var log strings.Builder
-	mode, _, _ := strings.Cut(t.Name(), "/labs")
-	fmt.Fprintf(&log, "the same faults again: go test -tags ci ./internal/test/lab -run '%s' -timeout 0 -faults %d -seed %d\n", mode, faults, cfg.Seed)
+	fmt.Fprintf(&log, "the same faults again: go test -tags ci ./internal/test/lab -timeout 0 %s\n", replayFlags(t.Name(), faults, cfg.Seed))
 	out, err := l.Run(t.Context(), NewPlan(cfg.Seed, faults, kinds), func(format string, args ...any) { fmt.Fprintf(&log, format+"\n", args...) })
 	if err != nil {
 		t.Error(err)
@@ -173,6 +172,16 @@ func runLab(t *testing.T, cfg Config, kinds []Kind, faults int) Record {
 		t.Log(log.String() + story(record))
 	}
 	return record
+}
+
+// replayFlags returns the flags that repeat one lab. They include -faults only if this run has that flag,
+// because it also changes the kinds of faults.
+func replayFlags(test string, faults int, seed uint64) string {
+	if *faultsFlag == 0 {
+		return fmt.Sprintf("-run '%s' -seed %d", test, *seedFlag)
+	}
+	mode, _, _ := strings.Cut(test, "/labs")
+	return fmt.Sprintf("-run '%s' -faults %d -seed %d", mode, faults, seed)
 }
 
 // story is the ledger without its ticks.
