@@ -15,6 +15,7 @@ import (
 
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
+	"highlander/store"
 )
 
 var (
@@ -47,7 +48,7 @@ func TestFaults(t *testing.T) {
 			t.Skip("no node rests beside an older release")
 		}
 		servers.Need(t, "psql")
-		runLabs(t, Config{Nodes: 5, Idle: 28, TTL: serverTTL, Server: PostgreSQL(postgres(t))}, allKinds(), faultsPerLab, 1)
+		runLabs(t, Config{Nodes: 5, Idle: 28, TTL: crowdTTL(), Server: PostgreSQL(postgres(t))}, allKinds(), faultsPerLab, 1)
 	})
 }
 
@@ -131,6 +132,16 @@ func possible(cfg Config, kinds []Kind) []Kind {
 // serverTTL is how long leases on a server last.
 const serverTTL = 4 * time.Second
 
+// crowdTTL is how long leases last in a crowd. Until 31 sessions are live at once, no node rests, and each
+// write that times out costs PostgreSQL a login. With serverTTL, the crowd needs about a whole core to get
+// out of that state. So it uses serverTTL only with the flag -faults, when no other tests share the machine.
+func crowdTTL() time.Duration {
+	if *faultsFlag > 0 {
+		return serverTTL
+	}
+	return store.DefaultTTL
+}
+
 // runLabs deals the faults out to labs that run side by side. The flags override both numbers.
 func runLabs(t *testing.T, cfg Config, kinds []Kind, faults, labs int) {
 	if *faultsFlag > 0 {
@@ -175,7 +186,7 @@ func runLab(t *testing.T, cfg Config, kinds []Kind, faults int) Record {
 }
 
 // replayFlags returns the flags that repeat one lab. They include -faults only if this run has that flag,
-// because it also changes the kinds of faults.
+// because it also changes the kinds of faults and the TTL of a crowd.
 func replayFlags(test string, faults int, seed uint64) string {
 	if *faultsFlag == 0 {
 		return fmt.Sprintf("-run '%s' -seed %d", test, *seedFlag)
