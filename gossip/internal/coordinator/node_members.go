@@ -68,9 +68,9 @@ func (n *Node) Ended(name string) {
 		// worst). p may restart on the other side and complete a quorum there. That side could then hold leases
 		// without this node learning of them.
 		//
-		// Skip the assumption if all leases outside this side have already lapsed. The other hosts have then been
-		// absent for a while, and p's end is more likely a deploy beside a dead host, which should not delay
-		// grants.
+		// Skip the assumption if all leases outside this side have already lapsed. The hosts outside have then
+		// been absent for a time-out, so they are more likely down than cut off, and p has probably exited for a
+		// deploy. Such a restart should not delay grants.
 		if !n.quorum.isPossibleAmong(&n.members) && !n.outsiders.haveAllLapsed(n.clock.now) {
 			n.outsiders.noteCutOff()
 		}

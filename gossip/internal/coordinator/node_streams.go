@@ -295,9 +295,9 @@ func (n *Node) receiveFromFollower(p *peer, m Message) {
 func (n *Node) recheckNamedPeer(p *peer, isRepetition bool) {
 	switch {
 	case p.presence == gone && !isRepetition:
-		// p may be alive in the sender's group, so wait for it again, but only the first time that the sender
-		// names it. If p is dead, it times out, and each time-out makes the followers send new Hellos
-		// (rule Resend). If those Hellos restarted the wait, the groups would never merge.
+		// This node considers p gone, but p may be alive in the sender's group, so wait for a Hello from p. A
+		// repetition must not restart that wait. A dead p times out, and each time-out makes the followers send
+		// new Hellos (rule Resend), so the groups would never merge.
 		n.members.setPresence(p, rumored, n.clock.now)
 	case p.follower.claimsKnown && p.follower.isConnected() && p.group == n.groups.own():
 		n.askForClaims(p)

@@ -169,8 +169,8 @@ func (out *outsiders) noteEnded(name string) (wasKnown bool) {
 // and get leases there without this node hearing of them, so noteCutOff resets completeSince.
 func (out *outsiders) noteCutOff() { out.completeSince = never }
 
-// noteComplete records that this side has known of every node that can reach a quorum since the given time. If
-// completeSince is already earlier, it stays unchanged.
+// noteComplete records that, from the given time on, every node that can reach a quorum is known to this side.
+// An unknown node cannot have extended its leases after that time. An earlier completeSince stays unchanged.
 func (out *outsiders) noteComplete(since time.Duration) {
 	if since < out.completeSince {
 		out.completeSince, out.sharedAt = since, longAgo
