@@ -166,7 +166,7 @@ func runLab(t *testing.T, cfg Config, kinds []Kind, faults int) Record {
 	cfg.Nodes, cfg.Shutdown = cmp.Or(cfg.Nodes, 3), time.Second
 	l := newLab(t, cfg)
 	var log strings.Builder
-	fmt.Fprintf(&log, "the same faults again: go test -tags ci ./internal/test/lab -timeout 0 %s\n", replayFlags(t.Name(), faults, cfg.Seed))
+	fmt.Fprintf(&log, "the same faults again: go test -tags soak ./internal/test/lab -timeout 0 %s\n", replayFlags(t.Name(), faults, cfg.Seed))
 	out, err := l.Run(t.Context(), NewPlan(cfg.Seed, faults, kinds), func(format string, args ...any) { fmt.Fprintf(&log, format+"\n", args...) })
 	if err != nil {
 		t.Error(err)
