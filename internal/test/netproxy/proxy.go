@@ -1,4 +1,4 @@
-// Package netproxy stands between a client and its server in tests, and drops
+// Package netproxy stands between a client and its server in tests, and drops or delays
 // what one of them sends, or both.
 package netproxy
 
@@ -8,6 +8,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // Proxy passes on each connection that is made to Addr. All methods may be
@@ -25,6 +26,10 @@ type Proxy struct {
 	cutReceive atomic.Bool
 	moves      atomic.Int64 // calls of Move
 	ignored    atomic.Int64 // connections that were made during a cut
+	accepted   atomic.Int64
+	roundTrip  atomic.Int64 // a time.Duration
+	stallEnd   atomic.Pointer[time.Time]
+	closing    chan struct{} // closed by Close
 
 	mu     sync.Mutex
 	ends   map[net.Conn]bool // of all connections
@@ -37,13 +42,14 @@ func New(upstream string) (*Proxy, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start a proxy for %s: %w", upstream, err)
 	}
-	p := &Proxy{upstream: upstream, listener: listener, ends: map[net.Conn]bool{}}
+	p := &Proxy{upstream: upstream, listener: listener, ends: map[net.Conn]bool{}, closing: make(chan struct{})}
 	p.running.Go(func() {
 		for {
 			client, err := listener.Accept()
 			if err != nil {
 				return // Close was called
 			}
+			p.accepted.Add(1)
 			p.running.Go(func() { p.serve(client) })
 		}
 	})
@@ -91,6 +97,9 @@ func (p *Proxy) closeEnds() {
 // idempotent.
 func (p *Proxy) Close() {
 	p.mu.Lock()
+	if !p.closed {
+		close(p.closing)
+	}
 	p.closed = true
 	p.mu.Unlock()
 	_ = p.listener.Close()
@@ -140,7 +149,7 @@ func (p *Proxy) add(end, client net.Conn) bool {
 // pump passes on what goes in one direction until one end is gone. During a cut, the other end
 // does not learn that.
 func (p *Proxy) pump(from, to net.Conn, cut *atomic.Bool, isStale func() bool) {
-	_, _ = io.Copy(lossy{to, func() bool { return cut.Load() || isStale() }}, from)
+	p.copyDelayed(lossy{to, func() bool { return cut.Load() || isStale() }}, from)
 	if p.isCut() || isStale() {
 		_, _ = io.Copy(io.Discard, from) // until Mend
 		return
