@@ -38,7 +38,8 @@ func (e *evidence) crowdRollCalls() []Span {
 		reconnecting := Span{s.To, s.To + e.cluster.reconnectTime()}
 		nodes := len(filter(e.Processes, func(p *Process) bool { return p.overlaps(reconnecting) }))
 		if size := int(e.cluster.CrowdSize); size > 0 && nodes > size {
-			interval := answerInterval * time.Duration(nodes*nodes) / time.Duration(size*size)
+			base := min(nodes, size*5/2)
+			interval := answerInterval * time.Duration(nodes*nodes) / time.Duration(base*base)
 			spans = append(spans, reconnecting.extended(min(2*interval, e.cluster.ttl())))
 		}
 	}

@@ -33,7 +33,7 @@
 //     that its records are intact.
 //   - ride out: to keep leases during an outage without confirmed renewals. This is opt-in.
 //   - frozen: a process that is alive but does not run, for example because it is suspended.
-//   - crowd: a cluster of more than 30 nodes. Its nodes rest, which means that they renew rarely, while they
+//   - crowd: a cluster of more than 12 nodes. Its nodes rest, which means that they renew rarely, while they
 //     are neither holder nor heir.
 //   - sweep: in a crowd, an occasional check of the other sessions, to find those to expire or delete.
 //   - announce: to publish something, such as a roll call or a rest, in this node's session.

@@ -53,7 +53,7 @@ func (n *Node) HandleWatchError() {
 	if n.IsResting() {
 		// The whole crowd is probably about to reconnect, which will make the server slow. So give the next
 		// watch more time (rule Patience).
-		n.watch.useMaxTimeout()
+		n.watch.usePatience()
 	}
 }
 
@@ -198,7 +198,7 @@ func (n *Node) checkWatch() (next Instant) {
 	// PostgreSQL, a resting node sends all its writes over the watch's connection, so a slow renewal blocks
 	// the watch.
 	if awaits && n.IsResting() {
-		n.watch.useMaxTimeout()
+		n.watch.usePatience()
 	}
 	if !awaits || n.own.current.revision == "" {
 		since = Never

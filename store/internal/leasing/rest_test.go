@@ -88,23 +88,23 @@ func (a *actor) requestMove(to *actor) {
 	a.script.put(request.Record)
 }
 
-func TestNodesRestOnlyAboveThirty(t *testing.T) {
-	s := startNodes(t, 30, Config{TTL: ttl})
+func TestNodesRestOnlyAboveTwelve(t *testing.T) {
+	s := startNodes(t, 12, Config{TTL: ttl})
 	if got := s.countResting(); got != 0 {
-		t.Errorf("%d of 30 nodes rest", got)
+		t.Errorf("%d of 12 nodes rest", got)
 	}
 
 	last := s.start("last")
 	last.wants()
 	s.advance(ttl)
-	if got := s.countResting(); got != 29 {
-		t.Errorf("%d of 31 nodes rest, want all but the holder and the heir", got)
+	if got := s.countResting(); got != 11 {
+		t.Errorf("%d of 13 nodes rest, want all but the holder and the heir", got)
 	}
 
 	last.Close()
 	s.advance(soon * 3)
 	if got := s.countResting(); got != 0 {
-		t.Errorf("%d of 30 nodes still rest", got)
+		t.Errorf("%d of 12 nodes still rest", got)
 	}
 }
 
@@ -113,7 +113,7 @@ func TestRestScalesWithTheTTLInPowersOfTwo(t *testing.T) {
 		nodes     int
 		ttl, want time.Duration
 	}{
-		{31, ttl, ttl}, {48, ttl, ttl}, {49, ttl, 2 * ttl}, {193, ttl, 8 * ttl}, {300, ttl, 8 * ttl}, {384, ttl, 8 * ttl},
+		{13, ttl, ttl / 2}, {24, ttl, ttl / 2}, {25, ttl, ttl}, {48, ttl, ttl}, {49, ttl, 2 * ttl}, {193, ttl, 8 * ttl}, {300, ttl, 8 * ttl}, {384, ttl, 8 * ttl},
 		{300, time.Second, 8 * time.Second}, {300, 5 * time.Minute, MaxTTL},
 	} {
 		if got := (crowd{nodes: test.nodes, limit: DefaultCrowdSize, ttl: test.ttl}).rest(); got != test.want {
@@ -453,7 +453,7 @@ func TestRestingNodeThatReconnectsLastGetsItsAnswers(t *testing.T) {
 
 func TestLargeCrowdLeavesARollCallUnanswered(t *testing.T) {
 	const nodes = 12
-	s := startNodes(t, nodes, Config{TTL: ttl, CrowdSize: 2})
+	s := startNodes(t, nodes, Config{TTL: ttl, CrowdSize: 1})
 	s.switchOver()
 	before := map[*actor]uint64{}
 	for _, a := range s.actors {
@@ -468,6 +468,15 @@ func TestLargeCrowdLeavesARollCallUnanswered(t *testing.T) {
 	}
 	if s.advance(ttl/2 + time.Second); s.actors[0].CheckMove() != nil {
 		t.Errorf("after a TTL: %v", s.actors[0].CheckMove())
+	}
+}
+
+func TestPatienceDoesNotGrowWithALongTTL(t *testing.T) {
+	s := startNodes(t, 13, Config{TTL: 45 * time.Second})
+	resting := s.actors[slices.IndexFunc(s.actors, (*actor).IsResting)]
+	resting.HandleWatchError()
+	if write, watch := resting.SwapTimeout(), resting.Node.watch.timeout; write != 12*time.Second || watch != 12*time.Second {
+		t.Errorf("a resting node waits %v for a write and %v for a watch, want 12s", write, watch)
 	}
 }
 

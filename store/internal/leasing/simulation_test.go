@@ -80,7 +80,7 @@ func simulate(profile string, seed uint64, tell func(string)) *world {
 	name, isCrowd := strings.CutPrefix(profile, crowdPrefix)
 	f, nodes, ids := profiles[name], 2+int(seed%6), 1+int(seed/6%5)
 	if isCrowd { // some of these clusters are only just a crowd, so crashes end the rest
-		nodes, ids, f.crowd = 4+int(seed%7), 1+int(seed/7%2), 2+int(seed/14%3)
+		nodes, ids, f.crowd = 4+int(seed%7), 1+int(seed/7%2), 1+int(seed/14%4)
 	}
 	w := newWorld(seed, f, nodes, ids, 8*worldTTL)
 	w.tell = tell
@@ -166,7 +166,7 @@ func simulateMany(t *testing.T, profile string, seeds uint64) {
 	t.Logf("%d seeds, %d leases; recovery: median %v, longest %v; %d times nobody could know of the first holder",
 		seeds, leases, recovery[len(recovery)/2], recovery[len(recovery)-1], hidden)
 	name, isCrowd := strings.CutPrefix(profile, crowdPrefix)
-	if isCrowd != (rests > 0) {
+	if isCrowd && rests == 0 { // other clusters may rest too, while the sessions of crashed nodes count
 		t.Errorf("nodes have rested in %d steps", rests)
 	}
 	if profiles[name].saves && saves == 0 || profiles[name].placed && moves == 0 {
