@@ -59,6 +59,7 @@ var open = map[string]func(url string, opts ...store.Option) (*store.Cluster, er
 	"kubernetes": kubernetes.Open,
 	"nats":       nats.Open,
 	"redis":      redis.Open,
+	"rediss":     redis.Open,
 }
 
 func openURL(url string, opts ...store.Option) (*store.Cluster, error) {
@@ -196,7 +197,7 @@ func clusters() []cluster {
 	tenThousand := measurement{name: "10000", title: "10,000 ids start on one node", ids: 10_000}
 	pollFew := measurement{name: "polling", title: "idle traffic per node and 250 ms, 10 ids", figure: idleTraffic(10), ownServer: true}
 	pollMany := measurement{name: "polling", title: "idle traffic per node and 250 ms, 10,000 ids", figure: idleTraffic(10_000), ownServer: true}
-	return []cluster{
+	all := []cluster{
 		{name: "embedded", title: "Embedded", start: noServer, measurements: append(slices.Concat(embedded(), quorumRows(), placement(), embeddedCrowdRows()), hundredCommands())},
 		{name: "postgres", title: "PostgreSQL", start: startPostgres, measurements: slices.Concat(onServer(
 			handOver("hand-over", "hand-over with an advisory lock that others try each 300 ms", polling, 500*ms),
@@ -230,4 +231,10 @@ func clusters() []cluster {
 			countRestarts("gocron and a Redis locker", gocronLocker),
 		), placement(), besideOthers(), forgottenRows(), holderCrowdRows(), burstRows())},
 	}
+	for i, c := range all {
+		if slowServers[c.name] != nil {
+			all[i].measurements = append(c.measurements, slowRows(c.name)...)
+		}
+	}
+	return all
 }

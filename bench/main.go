@@ -23,7 +23,7 @@ import (
 
 const (
 	roundLimit  = 2 * time.Minute
-	figureLimit = 5 * time.Minute
+	figureLimit = 7 * time.Minute
 	enough      = 30 * time.Second // after which a measurement ends with fewer rounds, but not less than five
 )
 
@@ -131,7 +131,7 @@ func (b *bench) run(ctx context.Context) error {
 // of its own.
 func (b *bench) measure(ctx context.Context, c cluster) (err error) {
 	var s *server // shared by the rows that have no server of their own
-	if slices.ContainsFunc(c.measurements, func(m measurement) bool { return !m.ownServer }) {
+	if slices.ContainsFunc(c.measurements, measurement.sharesServer) {
 		if s, err = c.start(); err != nil {
 			return err
 		}
@@ -144,6 +144,9 @@ func (b *bench) measure(ctx context.Context, c cluster) (err error) {
 		switch {
 		case m.figure != nil:
 			err = b.printFigure(ctx, c, m, s)
+		case m.alone != nil:
+			m.figure = func(ctx context.Context, _ *server) (string, error) { return m.alone(ctx) }
+			err = b.printFigure(ctx, c, m, nil)
 		case m.ofProgram != nil:
 			err = b.printFigureOfPrograms(ctx, c, m, s)
 		case m.burst != nil:
@@ -153,7 +156,7 @@ func (b *bench) measure(ctx context.Context, c cluster) (err error) {
 		}
 		if err != nil {
 			failed = append(failed, fmt.Errorf("%s: %w", m.name, err))
-			if !m.ownServer || ctx.Err() != nil {
+			if m.sharesServer() || ctx.Err() != nil {
 				break
 			}
 		}

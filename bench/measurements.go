@@ -36,6 +36,9 @@ type measurement struct {
 	figure    figure // if set, it is measured instead of all that, once
 	ownServer bool   // the figure needs a server that no other row has used
 
+	// alone is like figure, but starts its server itself.
+	alone func(context.Context) (string, error)
+
 	// ofProgram is like figure, for a highlander program. It is also measured for the baseline.
 	ofProgram func(ctx context.Context, s *server, program string) (string, error)
 
@@ -56,6 +59,8 @@ func (m measurement) selectors(cluster string) []string {
 	}
 	return []string{own, cluster}
 }
+
+func (m measurement) sharesServer() bool { return !m.ownServer && m.alone == nil }
 
 func (m measurement) runsCommand() bool {
 	return m.who == command || m.who == checkedCommand || m.ofProgram != nil || m.burst != nil

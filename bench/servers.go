@@ -33,8 +33,10 @@ type server struct {
 	newTimeline func() error
 }
 
-// process is a server that can be restarted with its data.
+// process is a server that can be frozen, and restarted with its data.
 type process interface {
+	Freeze() error
+	Thaw() error
 	Crash() error
 	Start() error // returns when the server is ready
 	PIDs() []int  // of all programs that make up the server, without their children
@@ -148,17 +150,20 @@ func startRedis() (*server, error) {
 	return &server{url: s.URL(), addr: s.Addr, close: s.Close, urlOf: appendingTo(s.URL() + "?prefix="), process: s}, nil
 }
 
-// natsMode is the first argument of a process that is a NATS server. Its address and its directory follow.
+// natsMode is the first argument of a process that is a NATS server. Its address, its
+// directory and more configuration follow.
 const natsMode = "__nats"
 
 // startNATS starts this binary as a server, which syncs each write as docs/clusters/nats.md
 // recommends it.
-func startNATS() (*server, error) {
+func startNATS() (*server, error) { return startNATSWith("") }
+
+func startNATSWith(config string) (*server, error) {
 	addr := servers.FreeAddr()
 	command := func(p *servers.Process) (*exec.Cmd, error) {
 		p.Kill = syscall.SIGTERM
 		exe, err := os.Executable()
-		return exec.Command(exe, natsMode, addr, p.File("data")), err
+		return exec.Command(exe, natsMode, addr, p.File("data"), config), err
 	}
 	isReady := func(p *servers.Process) bool { return strings.Contains(p.LogTail(4000), "Server is ready") }
 	s, err := servers.Start("nats", command, isReady)
@@ -171,11 +176,17 @@ func startNATS() (*server, error) {
 
 // natsMain runs the server in a process that startNATS has started, and does not return then.
 func natsMain() {
-	if len(os.Args) != 4 || os.Args[1] != natsMode {
+	if len(os.Args) != 5 || os.Args[1] != natsMode {
 		return
 	}
 	addr := netip.MustParseAddrPort(os.Args[2])
-	s, err := natsserver.NewServer(&natsserver.Options{Host: addr.Addr().String(), Port: int(addr.Port()), JetStream: true, StoreDir: os.Args[3], SyncAlways: true})
+	options := &natsserver.Options{Host: addr.Addr().String(), Port: int(addr.Port()), JetStream: true, StoreDir: os.Args[3], SyncAlways: true}
+	if config := os.Args[4]; config != "" {
+		if err := options.ProcessConfigString(config); err != nil {
+			log.Fatal(err)
+		}
+	}
+	s, err := natsserver.NewServer(options)
 	if err != nil {
 		log.Fatal(err)
 	}
