@@ -222,9 +222,8 @@ $(filter soak-routine-%,$(SOAK_PARTS)): soak-routine-%:
 	$(LAB) ^TestRoutineFaults/$*
 $(filter soak-ride-out-%,$(SOAK_PARTS)): soak-ride-out-%:
 	$(LAB) ^TestRideOutFaults/$*
-# Each of these labs has 33 nodes, on PostgreSQL.
-soak-faults-crowd: LABS := 2
-soak-faults-crowd: FAULTS := 600
+# Each of these labs has 15 nodes, on PostgreSQL.
+soak-faults-crowd: LABS := 4
 soak-quorum:
 	$(LAB) ^TestQuorumFaults
 # Each of these labs has twice the nodes.

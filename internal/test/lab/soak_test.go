@@ -48,7 +48,7 @@ func TestFaults(t *testing.T) {
 			t.Skip("no node rests beside an older release")
 		}
 		servers.Need(t, "psql")
-		runLabs(t, Config{Nodes: 5, Idle: 28, TTL: crowdTTL(), Server: PostgreSQL(postgres(t))}, allKinds(), faultsPerLab, 1)
+		runLabs(t, Config{Nodes: 5, Idle: 10, TTL: crowdTTL(), Server: PostgreSQL(postgres(t))}, allKinds(), faultsPerLab, 1)
 	})
 }
 
@@ -132,9 +132,9 @@ func possible(cfg Config, kinds []Kind) []Kind {
 // serverTTL is how long leases on a server last.
 const serverTTL = 4 * time.Second
 
-// crowdTTL is how long leases last in a crowd. Until 31 sessions are live at once, no node rests, and each
-// write that times out costs PostgreSQL a login. With serverTTL, the crowd needs about a whole core to get
-// out of that state. So it uses serverTTL only with the flag -faults, when no other tests share the machine.
+// crowdTTL is how long leases last in a crowd. Until 13 sessions are live at once, no node rests, and each
+// write that times out costs PostgreSQL a login. With serverTTL, a busy machine may keep the crowd in that
+// state. So it uses serverTTL only with the flag -faults, when no other tests share the machine.
 func crowdTTL() time.Duration {
 	if *faultsFlag > 0 {
 		return serverTTL
