@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"highlander/cron"
 )
@@ -89,18 +90,25 @@ func checkResultsAreKept(t *testing.T, before, after listedJob) {
 func TestRunOfAKilledNodeIsRecorded(t *testing.T) {
 	forEachMigration(t, v02, func(t *testing.T, m *migration) {
 		start := func(r *release, url string) *process {
-			return r.start(t, "cron", "--id", jobID, "--cluster", url, "--schedule", leapDay, "--drain", "1ms", "--", "sleep", "1000")
+			return r.start(t, "cron", "--id", jobID, "--cluster", url, "--schedule", leapDay,
+				"--timeout", "1h", "--drain", "1ms", "--", "sleep", "1000")
 		}
 		first := start(m.from, m.fromURL)
 		m.from.awaitJob(t, m.fromURL, "the job has a holder", func(j listedJob) bool { return j.isOn("from") })
 		m.to.request(t, m.fromURL, "trigger")
 		run := m.from.awaitJob(t, m.fromURL, "the run starts", func(j listedJob) bool { return j.Running != nil }).Running
+		if m.from.atLeast(v07) && m.to.atLeast(v07) {
+			m.to.awaitJob(t, m.fromURL, "the other release reads the time-out", func(j listedJob) bool {
+				return j.Running != nil && j.Running.Timeout == time.Hour
+			})
+		}
 
 		m.replace(first, syscall.SIGKILL, func() *process { return start(m.to, m.toURL) })
 		job := m.to.awaitJob(t, m.toURL, "the run is recorded", func(j listedJob) bool { return len(j.Results) > 0 })
 
 		got, want := job.Results[0], *run
 		want.Outcome, want.Error = cron.Interrupted, got.Error // the wording may change
+		want.Timeout = 0                                       // only an active run shows it
 		if got != want || job.Counts != (cron.Counts{Interrupted: 1, Triggered: 1}) {
 			t.Errorf("the result is %+v with the counts %+v, want %+v", got, job.Counts, want)
 		}

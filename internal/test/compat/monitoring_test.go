@@ -140,6 +140,18 @@ func checkState(r *release, addr string) error {
 	return hasFields(text, want...)
 }
 
+// awaitPageFields waits until /api/state has the given fields.
+func awaitPageFields(t *testing.T, addr string, fields ...string) {
+	t.Helper()
+	eventually(t, "/api/state", func() error {
+		text, err := get(addr, "/api/state", http.StatusOK)
+		if err != nil {
+			return err
+		}
+		return hasFields(text, fields...)
+	})
+}
+
 var (
 	metricAndSample = regexp.MustCompile(`(?m)^# TYPE (\w+ \w+)\n\w+(\{.*\})?`)
 	labelValue      = regexp.MustCompile(`="[^"]*"`)

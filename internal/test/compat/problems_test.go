@@ -166,7 +166,7 @@ func checkMessageAsJSON(environment string) error {
 func TestJobControlStays(t *testing.T) {
 	forEachRelease(t, v03, func(t *testing.T, r *release) {
 		cluster, ui := "gossip://"+servers.FreeAddr()+"?expect=1", servers.FreeAddr()
-		r.start(t, "cron", "--id", jobID, "--cluster", cluster, "--schedule", leapDay, "--overlap", "--", "sleep", "1000")
+		r.start(t, "cron", "--id", jobID, "--cluster", cluster, "--schedule", leapDay, "--overlap", "--timeout", "1h", "--", "sleep", "1000")
 		r.awaitJob(t, cluster, "the job has a holder", func(j listedJob) bool { return j.Holder != "" })
 		r.start(t, "ui", "--cluster", cluster, "--http", ui, "--allow-job-control")
 		eventually(t, "the page is served", func() error {
@@ -188,6 +188,10 @@ func TestJobControlStays(t *testing.T) {
 		text, err := r.run(t, "cron", "list", "--json", "--cluster", cluster)
 		must(t, err)
 		must(t, hasFields(text, withPrefix("jobs.earlier.", "tick string", "manual bool", "node string", "started string")...))
+		if r.atLeast(v07) {
+			must(t, hasFields(text, "jobs.running.timeout_ns float64"))
+			awaitPageFields(t, ui, "ids.job.running.timeout_ns float64")
+		}
 
 		control("stop", func(j listedJob) bool { return j.Counts.Interrupted == 2 })
 		control("trigger", isRunning)
@@ -233,16 +237,13 @@ func TestForgetButtonStays(t *testing.T) {
 		node := r.startNode(t, withName(cluster, "a"), t.TempDir())
 		r.start(t, "ui", "--cluster", cluster, "--http", ui, "--allow-job-control")
 		r.awaitStatus(t, cluster, "a holder", func(s listedStatus) bool { return s.isOn("a") })
-		eventually(t, "/api/state", func() error {
-			text, err := get(ui, "/api/state", http.StatusOK)
-			if err != nil {
-				return err
-			}
-			return hasFields(text, "forgets bool")
-		})
+		awaitPageFields(t, ui, "forgets bool")
 
 		node.stop(t, syscall.SIGTERM)
 		r.awaitStatus(t, cluster, "the id has no holder", func(s listedStatus) bool { return s.hasProblem("no holder") })
+		if r.atLeast(v07) {
+			awaitPageFields(t, ui, "ids.forget_command string")
+		}
 		eventually(t, "POST /api/forget", func() error { return post(ui, "/api/forget", url.Values{"id": {jobID}}) })
 		r.awaitStatus(t, cluster, "the id is forgotten", func(s listedStatus) bool { return len(s.IDs) == 0 })
 	})

@@ -62,10 +62,16 @@ var (
 		commands: v05.commands,
 		mixedOn:  v05.mixedOn,
 	}
+	v07 = &release{
+		name:     "0.7",
+		commit:   "8ef03ea4da44c87b7d841b341b6808c6dd75e6dc",
+		commands: v06.commands,
+		mixedOn:  v06.mixedOn,
+	}
 	current = &release{name: "current"}
 
 	// published are the supported releases, the oldest first. See docs/reference/compatibility.md.
-	published = []*release{v01, v02, v03, v04, v05, v06}
+	published = []*release{v01, v02, v03, v04, v05, v06, v07}
 )
 
 // publishedSince returns first and the published releases after it.

@@ -5,14 +5,16 @@ package compat
 import (
 	"syscall"
 	"testing"
+
+	"highlander/internal/test/servers"
 )
 
 func TestTwoReleasesFormAQuorum(t *testing.T) {
 	forEachDirection(t, v04, func(t *testing.T, from, to *release) {
-		urls, dir := startEmbedded(t), t.TempDir()
+		urls, dir, page := startEmbedded(t), t.TempDir(), servers.FreeAddr()
 		const quorum = "&quorum=2"
 		first := from.startNode(t, withName(urls[0], "from")+quorum, dir)
-		to.startNode(t, withName(urls[1], "to")+quorum, dir)
+		to.startNode(t, withName(urls[1], "to")+quorum, dir, "--http", page)
 		to.awaitStatus(t, urls[1], "a holder and a standby", listedStatus.hasStandby)
 
 		first.freeze(t)
@@ -20,6 +22,9 @@ func TestTwoReleasesFormAQuorum(t *testing.T) {
 			r.awaitStatus(t, urls[1], "the quorum is lost", func(s listedStatus) bool {
 				return len(s.Holders) == 0 && s.hasFields("pause.cause string", "missing.node string", "missing.silent_since string")
 			})
+		}
+		if to.atLeast(v07) {
+			awaitPageFields(t, page, "missing.node string", "missing.silent_since string")
 		}
 	})
 }
