@@ -16,6 +16,7 @@ const (
 	commitOf04 = "ebdf8e0b"
 	commitOf05 = "47a93140"
 	commitOf06 = "21e53e7d"
+	commitOf07 = "8ef03ea4"
 
 	onRedis = "HIGHLANDER_CLUSTER=redis://db:6379?ttl=6s"
 
@@ -34,6 +35,7 @@ func TestPackage(t *testing.T) {
 	buildPackage(t, "git archive "+commitOf04, "0.4.0", filepath.Join(dir, "shared", "released-b.deb"))
 	buildPackage(t, "git archive "+commitOf05, "0.5.0", filepath.Join(dir, "shared", "released-0.5.deb"))
 	buildPackage(t, "git archive "+commitOf06, "0.6.0", filepath.Join(dir, "shared", "released-0.6.deb"))
+	buildPackage(t, "git archive "+commitOf07, "0.7.0", filepath.Join(dir, "shared", "released-0.7.deb"))
 	buildPackage(t, "git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T -",
 		"1.0.0", filepath.Join(dir, "shared", "current.deb"))
 
@@ -47,6 +49,7 @@ func TestPackage(t *testing.T) {
 		{"take-over", testTakeOver},
 		{"one URL with 0.5", func(t *testing.T, a, b host) { testOneURL(t, a, b, "0.5") }},
 		{"one URL with 0.6", func(t *testing.T, a, b host) { testOneURL(t, a, b, "0.6") }},
+		{"one URL with 0.7", func(t *testing.T, a, b host) { testOneURL(t, a, b, "0.7") }},
 		{"first host", testFirstHost},
 		{"boot without the server", testBootWithoutServer},
 		{"crash loop", testCrashLoop},
