@@ -9,30 +9,34 @@ import (
 
 	"highlander/internal/connect/driver"
 	"highlander/internal/connect/redial"
+	"highlander/internal/connect/servererr"
 )
 
 // Error numbers, which MySQL and MariaDB share.
 const (
-	errRecordChanged         = 1020
-	errDatabaseAccessDenied  = 1044
-	errLoginDenied           = 1045
-	errNoDatabase            = 1046
-	errUnknownDatabase       = 1049
-	errSyntax                = 1064
-	errHostBlocked           = 1129
-	errHostDenied            = 1130
-	errTableAccessDenied     = 1142
-	errNoSuchTable           = 1146
-	errPacketTooLarge        = 1153
-	errDuringCommit          = 1180 // also a conflict in a group
-	errUnknownVariable       = 1193
-	errLockWaitTimeout       = 1205
-	errDeadlock              = 1213 // also a conflict in Galera
-	errSubqueryRows          = 1242
-	errLoginDeniedNoPassword = 1698
-	errReadOnlyTransaction   = 1792
-	errGroupConflict         = 3101
-	errInsecureTransport     = 3159
+	errRecordChanged          = 1020
+	errTooManyConnections     = 1040
+	errDatabaseAccessDenied   = 1044
+	errLoginDenied            = 1045
+	errNoDatabase             = 1046
+	errUnknownDatabase        = 1049
+	errSyntax                 = 1064
+	errHostBlocked            = 1129
+	errHostDenied             = 1130
+	errTableAccessDenied      = 1142
+	errNoSuchTable            = 1146
+	errPacketTooLarge         = 1153
+	errDuringCommit           = 1180 // also a conflict in a group
+	errUnknownVariable        = 1193
+	errTooManyUserConnections = 1203
+	errLockWaitTimeout        = 1205
+	errDeadlock               = 1213 // also a conflict in Galera
+	errUserLimitReached       = 1226
+	errSubqueryRows           = 1242
+	errLoginDeniedNoPassword  = 1698
+	errReadOnlyTransaction    = 1792
+	errGroupConflict          = 3101
+	errInsecureTransport      = 3159
 )
 
 // Error numbers that only one of the two servers sends to a client that logs in.
@@ -49,6 +53,17 @@ func errorNumber(err error) uint16 {
 		return serverErr.Number
 	}
 	return 0
+}
+
+// markCause marks an error with which the server says that it is full or locked.
+func markCause(err error) error {
+	switch errorNumber(err) {
+	case errTooManyConnections, errTooManyUserConnections, errUserLimitReached:
+		return servererr.Mark(err, servererr.Full)
+	case errLockWaitTimeout:
+		return servererr.Mark(err, servererr.Locked)
+	}
+	return err
 }
 
 // explain adds the remedy to an error that a setting causes.
@@ -82,6 +97,8 @@ func (s *source) remedy(err error) string {
 	switch errorNumber(err) {
 	case errLoginDenied:
 		return "check the user, the password, and whether the account requires TLS"
+	case errTooManyConnections, errTooManyUserConnections:
+		return "raise the limit, or close idle connections of other clients"
 	case errNoDatabase:
 		return "name a database in the DSN"
 	case errUnknownDatabase:
@@ -93,7 +110,7 @@ func (s *source) remedy(err error) string {
 	case errUnknownVariable:
 		return "the driver sends parameters that it does not know to the server: remove this one from the URL or DSN"
 	case errLockWaitTimeout:
-		return fmt.Sprintf("table %v is locked by a backup, LOCK TABLES or an open transaction", s.table)
+		return fmt.Sprintf("table %v is locked by a backup, LOCK TABLES or an open transaction; give mysqldump --single-transaction", s.table)
 	case errReadOnlyTransaction:
 		return "the sessions of this pool are read-only: use one that may write"
 	case errInsecureTransport:

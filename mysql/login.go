@@ -15,6 +15,7 @@ import (
 
 	"highlander/internal/base/retry"
 	"highlander/internal/connect/smallfile"
+	"highlander/internal/hooks"
 	"highlander/internal/stores/sqlstore"
 )
 
@@ -44,11 +45,12 @@ var errHandshake = errors.New("the login has failed after the start of TLS: chec
 // continues when its caller gives up, each timeout doubles the next one, and a failure that a retry
 // is unlikely to fix is followed by a growing pause. New credentials end it.
 type logins struct {
-	connect func(context.Context) (*sql.Conn, error)
-	ttl     time.Duration
-	files   []string // paths of the credentials that connect reads; set before run
+	connect      func(context.Context) (*sql.Conn, error)
+	firstTimeout func(ttl time.Duration) time.Duration
+	ttl          time.Duration
+	files        []string // paths of the credentials that connect reads; set before run
 
-	requests chan struct{}
+	requests chan context.Context // of the callers, for their values
 	results  chan login
 }
 
@@ -58,14 +60,14 @@ type login struct {
 }
 
 func newLogins(connect func(context.Context) (*sql.Conn, error), ttl time.Duration) *logins {
-	return &logins{connect: connect, ttl: ttl, requests: make(chan struct{}), results: make(chan login)}
+	return &logins{connect: connect, firstTimeout: sqlstore.DialTimeout, ttl: ttl, requests: make(chan context.Context), results: make(chan login)}
 }
 
 // get returns a connection. During a pause it returns the last error.
 func (l *logins) get(ctx context.Context) (*sql.Conn, error) {
 	for {
 		select {
-		case l.requests <- struct{}{}:
+		case l.requests <- ctx:
 		case result := <-l.results:
 			return result.conn, result.err
 		case <-ctx.Done():
@@ -76,22 +78,23 @@ func (l *logins) get(ctx context.Context) (*sql.Conn, error) {
 
 // run serves get until ctx ends.
 func (l *logins) run(ctx context.Context) {
-	timeout := sqlstore.FirstLoginTimeout(l.ttl)
+	var exceeded time.Duration // the timeout of the last login, if it has timed out
 	backoff := retry.Backoff{First: min(l.ttl/12, time.Second)}
 	for {
+		var caller context.Context
 		select {
-		case <-l.requests:
+		case caller = <-l.requests:
 		case <-ctx.Done():
 			return
 		}
 
 		credentials := l.digestFiles()
-		loginCtx, cancel := context.WithTimeout(ctx, timeout)
+		timeout := min(max(l.firstTimeout(l.ttl), 2*exceeded), max(l.ttl, maxLoginTimeout))
+		loginCtx, cancel := context.WithTimeout(hooks.WithRole(ctx, func() hooks.Role { return hooks.RoleOf(caller) }), timeout)
 		conn, err := l.connect(loginCtx)
+		exceeded = 0
 		if err != nil && loginCtx.Err() != nil && !isDialError(err) {
-			timeout = min(2*timeout, max(l.ttl, maxLoginTimeout))
-		} else {
-			timeout = sqlstore.FirstLoginTimeout(l.ttl)
+			exceeded = timeout
 		}
 		cancel()
 

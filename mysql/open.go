@@ -11,6 +11,7 @@ import (
 	"highlander/internal/base/async"
 	"highlander/internal/connect/clusterurl"
 	"highlander/internal/connect/smallfile"
+	"highlander/internal/stores/sqlstore"
 	"highlander/store"
 )
 
@@ -18,8 +19,9 @@ const (
 	// connLifetime lets the connections of Open follow a host name that has moved to another server.
 	connLifetime = 3 * time.Minute
 
-	// spareIdleTime is how long Open keeps an idle connection besides the reserved one.
-	spareIdleTime = 2 * time.Second
+	// spareIdleTime is how long Open keeps an idle connection besides the reserved one. It spans two
+	// renewals on a slow server, each of which would cost a login otherwise.
+	spareIdleTime = 5 * time.Second
 
 	// maxRefreshInterval limits how long New keeps a connection beyond the pool's ConnMaxLifetime.
 	maxRefreshInterval = 10 * time.Second
@@ -89,6 +91,7 @@ func Open(url string, opts ...store.Option) (*store.Cluster, error) {
 		return nil, err
 	}
 
+	c.driver.Timeout = cmp.Or(c.driver.Timeout, sqlstore.DialTimeout(s.ttl))
 	c.driver.Logger = driverLogger{o.Logger}
 	connector, err := newConnector(c.driver, c.tls)
 	if err != nil {

@@ -59,7 +59,7 @@ func (h *history) state() (last contents, wasFilled bool) {
 // probe returns the contents of the table.
 func (s *source) probe(ctx context.Context, conn *sql.Conn) (contents, error) {
 	var rows [][]string
-	err := retryRead(ctx, func() (err error) {
+	err := retryRead(func() (err error) {
 		rows, err = queryRows(ctx, conn, "select "+s.dialect.Load().readHint+" 1 from "+s.table.String()+" limit 1")
 		return err
 	})

@@ -207,7 +207,7 @@ func TestTheServerGivesUpOnALock(t *testing.T) {
 	}
 }
 
-func TestAnAbandonedReadStopsWaitingForALock(t *testing.T) {
+func TestAnAbandonedReadStopsWaitingForALockAfterTheNextLogin(t *testing.T) {
 	t.Parallel()
 	server, table := sharedServer(t), newTable()
 	admin(t, server, mysql.Schema(table))
@@ -234,5 +234,6 @@ func TestAnAbandonedReadStopsWaitingForALock(t *testing.T) {
 	eventually(t, "the read waits", func() bool { return value[int](t, db, waiting) > 0 || len(ended) > 0 })
 	abandon()
 	wantError(t, <-ended)
+	must(t, source.Write(t.Context(), first.Server))
 	eventually(t, "the server ends the read", func() bool { return value[int](t, db, waiting) == 0 })
 }

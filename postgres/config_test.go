@@ -235,7 +235,7 @@ func TestErrorsOfTheServerNameTheRemedy(t *testing.T) {
 		strings.Replace(server.URL(), "secret", "secret2", 1):            "PGPASSWORD",
 		strings.Replace(server.URL(), "/app?", "/missing?", 1):           "name a database that exists",
 		strings.Replace(server.URL(), "disable", "require", 1):           "sslmode=prefer",
-		strings.Replace(limited, "disable", "prefer", 1):                 "poll=250ms",
+		strings.Replace(limited, "disable", "prefer", 1):                 "raise the limit",
 		strings.Replace(server.URL(), "app:", "nobody:", 1) + "&poll=1s": "check the user",
 	} {
 		wantLine(t, watchError(t, openStore(t, url)), want)

@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -66,7 +65,7 @@ func logNoProof(log *slog.Logger, reason string) {
 
 // openLifeConnection opens the life connection, unless the server still has the last
 // one. There is none if it would prove nothing.
-func (s *postgresStore) openLifeConnection(ctx context.Context, watch *pgxConn) error {
+func (s *postgresStore) openLifeConnection(ctx context.Context, watch conn) error {
 	s.opening.Lock()
 	defer s.opening.Unlock()
 	if s.withoutProof {
@@ -75,12 +74,12 @@ func (s *postgresStore) openLifeConnection(ctx context.Context, watch *pgxConn) 
 	lock := lifeLock(s.connector.process)
 	old := s.life.Load()
 	if old != nil {
-		if ended, err := ask[bool](ctx, watch, isFree, lock); err != nil || !ended {
+		if ended, err := watch.query(ctx, strings.ReplaceAll(isFree, "$1", strconv.FormatInt(lock, 10))); err != nil || string(ended) != "t" {
 			return err
 		}
 	}
 
-	opened, err := s.lifeLogin.take(ctx)
+	opened, err := s.lifeLogins.take(ctx)
 	if err != nil {
 		return err
 	}
@@ -196,20 +195,16 @@ func (c *connector) connectToAwait(ctx context.Context) (conn, error) {
 // AwaitDeath implements store.DeathProver. A call that follows another one takes over its connection:
 // a node may have to ask about many crashed processes before it comes to the holder.
 func (s *postgresStore) AwaitDeath(ctx context.Context, process string) error {
-	select {
-	case free := <-s.awaiting.free:
-		var noProof error
-		err := s.awaiting.use(ctx, free, func(c conn) error {
-			err := awaitDeath(ctx, c.(*pgxConn), process)
-			if errors.As(err, new(noProofError)) {
-				noProof, err = err, nil
-			}
-			return err
-		})
-		return cmp.Or(err, noProof)
-	case <-ctx.Done():
-		return context.Cause(ctx)
+	c, err := s.awaiting.acquire(ctx, s.awaitLogins.take)
+	if err != nil {
+		return err
 	}
+	if err = awaitDeath(ctx, c.(*pgxConn), process); err != nil && !errors.As(err, new(noProofError)) {
+		c.close()
+		c = nil
+	}
+	s.awaiting.release(c)
+	return err
 }
 
 // awaitDeath uses one connection only, so a restart of the server ends it.

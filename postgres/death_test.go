@@ -119,7 +119,7 @@ func TestDeathIsProvedToEachOfSeveralObservers(t *testing.T) {
 		observers = append(observers, newNthObserver(t, server, l.process, i+1))
 	}
 
-	l.watch.Stop()
+	l.closeWatch()
 	must(t, postgres.LifeConnection(l.Store).PgConn().Conn().Close())
 	for _, o := range observers {
 		if err := o.result(); err != nil {
@@ -234,6 +234,12 @@ type living struct {
 	watch   *storetest.Watching
 }
 
+// closeWatch ends the watch and its connection.
+func (l *living) closeWatch() {
+	l.watch.Stop()
+	postgres.CloseKept(l.Store)
+}
+
 func newLiving(t *testing.T, url string, opts ...store.Option) *living {
 	t.Helper()
 	s := openStore(t, url, opts...)
@@ -265,7 +271,7 @@ func TestLivingProcessIsNotDead(t *testing.T) {
 			}
 		}},
 		{"it closes its connections", func(l *living) {
-			l.watch.Stop()
+			l.closeWatch()
 			if err := l.Close(); err != nil {
 				t.Error(err)
 			}
@@ -316,7 +322,7 @@ func TestLifeConnectionOutlivesWatches(t *testing.T) {
 	l := newLiving(t, sharedServer(t).URL())
 	before := postgres.LifeConnection(l.Store)
 	for range 3 {
-		l.watch.Stop()
+		l.closeWatch()
 		l.watch = storetest.Watch(t, l)
 	}
 	if now := postgres.LifeConnection(l.Store); now != before || now.IsClosed() {

@@ -44,13 +44,12 @@ func CountingReader(s store.Store) func(ctx context.Context, digest string) (sto
 
 func observeQueries(s store.Store, observe func(sql string, result []byte)) *source {
 	source := s.(*postgresStore).polling.source
-	for _, slot := range []*slot{source.main, source.spare} {
-		slot.closeIdle()
-		connect := slot.connect
-		slot.connect = func(ctx context.Context) (conn, error) {
-			c, err := connect(ctx)
-			return observedConn{c, observe}, err
-		}
+	source.main.closeIdle()
+	source.conns.spare.closeIdle()
+	connect := source.conns.logins.connect
+	source.conns.logins.connect = func(ctx context.Context) (conn, error) {
+		c, err := connect(ctx)
+		return observedConn{c, observe}, err
 	}
 	return source
 }
@@ -70,3 +69,6 @@ func (c observedConn) query(ctx context.Context, sql string) ([]byte, error) {
 func SetRecreateDelay(s store.Store, d time.Duration) {
 	s.(*postgresStore).table.restore.recreateDelay = d
 }
+
+// CloseKept closes the connections that a store has kept after the end of its watch.
+func CloseKept(s store.Store) { s.(*postgresStore).conns.slow.Close() }

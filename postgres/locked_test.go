@@ -3,12 +3,15 @@ package postgres_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"highlander"
+	"highlander/internal/connect/servererr"
+	"highlander/internal/test/netproxy"
 	"highlander/internal/test/suite"
 	"highlander/store"
 )
@@ -19,10 +22,13 @@ func TestNodesKeepFewConnectionsWhileTheirTableIsLocked(t *testing.T) {
 	suite.NeedCI(t)
 	const nodes = 10
 	server := startServer(t)
+	proxy, err := netproxy.New(server.Addr)
+	must(t, err)
+	t.Cleanup(proxy.Close)
 	var last *store.Cluster
 	var leases []highlander.Lease
 	for i := range nodes {
-		last = openCluster(t, server.URL(), store.WithoutProof())
+		last = openCluster(t, strings.Replace(server.URL(), server.Addr, proxy.Addr(), 1)+[]string{"", "&poll=250ms"}[i%2], store.WithoutProof())
 		leases = append(leases, acquire(t, last, fmt.Sprint("id-", i)))
 	}
 
@@ -34,6 +40,7 @@ func TestNodesKeepFewConnectionsWhileTheirTableIsLocked(t *testing.T) {
 		<-lease.Done()
 	}
 
+	before := proxy.Accepted()
 	var sum, samples float64
 	for end := time.Now().Add(store.DefaultTTL); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		sum += admin[float64](t, server, "select count(*)::float from pg_stat_activity where usename = 'app'")
@@ -41,6 +48,12 @@ func TestNodesKeepFewConnectionsWhileTheirTableIsLocked(t *testing.T) {
 	}
 	if mean := sum / samples / nodes; mean > 3.5 {
 		t.Errorf("a node has %.1f connections on average", mean)
+	}
+	if logins := proxy.Accepted() - before; logins > 2*nodes {
+		t.Errorf("%d nodes log in %d times within a TTL", nodes, logins)
+	}
+	if err := watchError(t, openStore(t, server.URL())); servererr.CauseOf(err) != servererr.Locked {
+		t.Errorf("a new node does not find the table locked: %v", err)
 	}
 
 	must(t, restore.Close(t.Context()))

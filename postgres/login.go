@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"slices"
 	"sync"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
 
 	"highlander/internal/connect/redial"
 )
@@ -18,6 +20,9 @@ import (
 const (
 	// authenticationPatience is for a proxy that accepts a connection and has no server for it.
 	authenticationPatience = 4 * time.Second
+
+	// handshakePatience applies once the server has begun to authenticate. It is only slow then.
+	handshakePatience = 15 * time.Second
 
 	// statementPatience is for a pooler that sends the first statement to a server that is gone. Such a
 	// pooler authenticates at once. A server that is overloaded does not, and a second login would only
@@ -72,6 +77,7 @@ func (c *connector) login(ctx context.Context, config *pgx.ConnConfig, progress 
 // reportProgress has pgx report the steps of a login to one host.
 func reportProgress(config *pgx.ConnConfig, progress *redial.Progress) {
 	var connectedAt time.Time
+	var reportConnected func(patience time.Duration)
 	name, lookup, dial, validate := config.Host, config.LookupFunc, config.DialFunc, config.ValidateConnect
 
 	// If a name has several addresses, each attempt begins with another: the first may be silent.
@@ -93,13 +99,33 @@ func reportProgress(config *pgx.ConnConfig, progress *redial.Progress) {
 		conn, err := dial(ctx, network, addr)
 		if err == nil {
 			connectedAt = time.Now()
-			progress.Connected(addr, lookupAgain, authenticationPatience)
+			reportConnected = func(patience time.Duration) { progress.Connected(addr, lookupAgain, patience) }
+			reportConnected(authenticationPatience)
 		}
 		return conn, err
+	}
+
+	build := config.BuildFrontend
+	config.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
+		return build(firstAnswer{r, sync.OnceFunc(func() { reportConnected(handshakePatience) })}, w)
 	}
 
 	config.ValidateConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
 		progress.Waiting(max(statementPatience, slowLoginFactor*time.Since(connectedAt)))
 		return validate(ctx, conn)
 	}
+}
+
+// firstAnswer reports when the server has sent something.
+type firstAnswer struct {
+	io.Reader
+	report func()
+}
+
+func (r firstAnswer) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	if n > 0 {
+		r.report()
+	}
+	return n, err
 }

@@ -2,7 +2,9 @@ package postgres
 
 import (
 	"context"
+	"io"
 	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -11,13 +13,14 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
 
 	"highlander/internal/base/retry"
 	"highlander/internal/connect/redial"
 )
 
 // countLogins returns how many logins begin while the first statement of each takes five seconds.
-func countLogins(t *testing.T, authentication time.Duration) int32 {
+func countLogins(t *testing.T, greeting string, authentication time.Duration) int32 {
 	var logins atomic.Int32
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -29,12 +32,14 @@ func countLogins(t *testing.T, authentication time.Duration) int32 {
 			retry.Sleep(ctx, 5*time.Second)
 			return ctx.Err()
 		}
+		config.BuildFrontend = pgproto3.NewFrontend
 		reportProgress(&config, progress)
 
 		conn, err := config.DialFunc(ctx, "unix", "socket")
 		if err != nil {
 			return nil, err
 		}
+		_, _ = config.BuildFrontend(strings.NewReader(greeting), io.Discard).Receive() // only the first byte matters
 		retry.Sleep(ctx, authentication)
 		return conn, config.ValidateConnect(ctx, nil)
 	}, func(net.Conn) {})
@@ -46,10 +51,13 @@ func countLogins(t *testing.T, authentication time.Duration) int32 {
 
 func TestLoginIsRepeatedForAPoolerButNotForAnOverloadedServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		if got := countLogins(t, time.Millisecond); got < 2 {
+		if got := countLogins(t, "R", time.Millisecond); got < 2 {
 			t.Errorf("%d logins to a pooler whose server is gone", got)
 		}
-		if got := countLogins(t, time.Second); got != 1 {
+		if got := countLogins(t, "", 10*time.Second); got < 2 {
+			t.Errorf("%d logins to a proxy without a server", got)
+		}
+		if got := countLogins(t, "R", 10*time.Second); got != 1 {
 			t.Errorf("%d logins to a slow server", got)
 		}
 	})

@@ -16,8 +16,8 @@ type polling struct {
 	announce func() // logs, once, that deaths cannot be proved
 }
 
-func newPolling(t *table, connect func(context.Context) (conn, error), o store.Options) *polling {
-	s := &source{table: t, main: newSlot(connect, t.ttl), spare: newSpareSlot(connect, t.ttl)}
+func newPolling(t *table, conns *connections, o store.Options) *polling {
+	s := &source{table: t, conns: conns, main: newSlot(0)}
 	return &polling{
 		Poller: store.NewPoller(s, o.PollInterval),
 		source: s,
@@ -45,9 +45,10 @@ func (p *polling) TokenFloor() uint64 { return p.source.table.floor.Load() }
 
 // source implements store.Source. Reads and writes take turns on one connection.
 type source struct {
-	table       *table
-	main, spare *slot
-	cache       sqlstore.Cache
+	table *table
+	conns *connections
+	main  *slot
+	cache sqlstore.Cache
 }
 
 // Read implements store.Source.
@@ -67,25 +68,36 @@ func (s *source) Write(ctx context.Context, server string, records ...store.Reco
 
 // use calls f with the main connection, or with the spare one if that stays busy.
 func (s *source) use(ctx context.Context, f func(conn) error) error {
-	var spare <-chan conn
-	busy := sqlstore.Busy(ctx, s.table.ttl)
-	for {
-		select {
-		case c := <-s.main.free:
-			return s.main.use(ctx, c, f)
-		case <-busy:
-			spare = s.spare.free
-		case c := <-spare:
-			return s.spare.use(ctx, c, f)
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
+	spare, stop := s.conns.offerSpare(ctx)
+	select {
+	case c := <-s.main.free:
+		stop()
+		return s.conns.use(ctx, s.main, c, f)
+	case c := <-spare:
+		stop()
+		return s.conns.use(ctx, s.conns.spare, c, f)
+	case <-ctx.Done():
+		stop()
+		return context.Cause(ctx)
+	}
+}
+
+// adopt makes c the main connection, which saves a login.
+func (s *source) adopt(c conn) {
+	select {
+	case old := <-s.main.free:
+		s.main.release(c)
+		c = old
+	default:
+	}
+	if c != nil {
+		c.close()
 	}
 }
 
 // Close implements store.Source.
 func (s *source) Close() error {
 	s.main.close()
-	s.spare.close()
+	s.conns.close()
 	return nil
 }

@@ -3,8 +3,10 @@ package postgres
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"strings"
 
+	"highlander/internal/hooks"
 	"highlander/internal/stores/sqlstore"
 	"highlander/store"
 )
@@ -12,7 +14,7 @@ import (
 const (
 	// These settings override the defaults of the user and the database until the commit: a write
 	// sees the rows of the writer that it has waited for, and survives a crash.
-	beginWrite = `set transaction isolation level read committed; set local statement_timeout = %d;
+	beginWrite = `set transaction isolation level read committed; set local statement_timeout = %d; set local lock_timeout = 0;
 select set_config('synchronous_commit', 'on', true) where current_setting('synchronous_commit') in ('off', 'local');
 `
 
@@ -23,10 +25,14 @@ select set_config('synchronous_commit', 'on', true) where current_setting('synch
 	// This is a statement of its own so that swapRecords gets a new snapshot. With an old one, a
 	// write that became outdated in the queue would lock its row, and cost a commit. The table is
 	// locked first, as raising the lock later could deadlock with a migration.
-	awaitTurn = `lock table $schema.records in row exclusive mode;
-select pg_advisory_xact_lock(hashtextextended($channel, 0)) where exists (select from (values $expected) as c(key, revision)
+	awaitTurn = `set local lock_timeout = $lockTimeout; lock table $schema.records in row exclusive mode; set local lock_timeout = 0;
+select $queues where exists (select from (values $expected) as c(key, revision)
 	where c.revision = coalesce((select r.$revision from $schema.records r where r.key = c.key), ''));
 `
+
+	// Standbys first queue among themselves, so that a holder waits for at most one of them. CASE fixes the order.
+	writerQueue  = `pg_advisory_xact_lock(hashtextextended($channel, 0))`
+	standbyQueue = `case when pg_advisory_xact_lock(hashtextextended($channel, 1)) is not null then ` + writerQueue + ` end`
 
 	// Nothing is written to an unexpected server or table; the watch reports why.
 	swapRecords = `with change as materialized (select * from (values $records) as c(key, revision, value)
@@ -143,7 +149,11 @@ func (t *table) write(ctx context.Context, c conn, server string, records []stor
 	if server != "" {
 		isExpectedServer = t.sql("$identity = $server", "$server", quote(server))
 	}
-	sql := t.transaction(ctx, t.sql(awaitTurn+swapRecords,
+	queues := writerQueue
+	if hooks.IsStandby(ctx) {
+		queues = standbyQueue
+	}
+	sql := t.transaction(ctx, t.sql(awaitTurn+swapRecords, "$lockTimeout", strconv.FormatInt(lockTimeout(t.ttl), 10), "$queues", t.sql(queues),
 		"$expected", strings.Join(expected, ", "), "$isExpectedServer", isExpectedServer, "$records", strings.Join(rows, ", ")))
 
 	return t.execOrCreate(ctx, c, sql)

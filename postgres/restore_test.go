@@ -267,5 +267,5 @@ func TestChangeDuringTheCheckForARestoreIsReported(t *testing.T) {
 type restingStore struct{ store.Store }
 
 func (s restingStore) Watch(ctx context.Context, tell func(store.Changes)) error {
-	return s.Store.Watch(hooks.WithResting(ctx, func() bool { return true }), tell)
+	return s.Store.Watch(hooks.WithRole(ctx, func() hooks.Role { return hooks.Resting }), tell)
 }

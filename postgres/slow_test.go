@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"highlander"
+	"highlander/internal/hooks"
 	"highlander/internal/test/suite"
 	"highlander/postgres"
 	"highlander/store"
@@ -86,4 +87,29 @@ func TestOutdatedWriteCostsNoCommit(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	must(t, a.Swap(ctx, record))
+}
+
+func TestHolderWaitsForOnlyOneStandby(t *testing.T) {
+	t.Parallel()
+	server, schema := sharedServer(t), newSchema()
+	adminExec(t, server, "set role app;"+postgres.Schema(schema))
+	ahead, err := pgx.Connect(t.Context(), server.AdminURL())
+	must(t, err)
+	_, err = ahead.Exec(t.Context(), "select pg_advisory_lock(hashtextextended($1, 0))", schema+".records")
+	must(t, err)
+
+	var writes errgroup.Group
+	for i, role := range []hooks.Role{hooks.Standby, hooks.Standby, hooks.Resting, hooks.Holding} {
+		s := openStore(t, inSchema(server.URL(), schema)+"&ttl=10m&poll=1s&application_name=queued")
+		ctx := hooks.WithRole(t.Context(), func() hooks.Role { return role })
+		writes.Go(func() error { return s.Swap(ctx, store.Record{Key: fmt.Sprint("id/", i), Value: fmt.Sprint(i)}) })
+		eventually(t, "the write waits", func() bool {
+			return admin[int](t, server, "select count(*) from pg_stat_activity where wait_event = 'advisory' and application_name like 'queued %'") == i+1
+		})
+	}
+	must(t, ahead.Close(t.Context()))
+	must(t, writes.Wait())
+	if order := admin[string](t, server, "select string_agg(value, '' order by age(xmin) desc) from "+pgx.Identifier{schema, "records"}.Sanitize()); order != "0312" {
+		t.Errorf("the order of the writes is %s, want 0312", order)
+	}
 }

@@ -30,6 +30,7 @@ func (s *dbStore) Close() error {
 // sqlPool takes connections from a sql.DB. Each call of the driver runs in a goroutine, because
 // lib/pq does not return when its context ends while the server is silent.
 type sqlPool struct {
+	db        *sql.DB
 	connector *sqlstore.Connector
 	ttl       time.Duration
 
@@ -39,10 +40,17 @@ type sqlPool struct {
 }
 
 func newSQLPool(db *sql.DB, ttl time.Duration) *sqlPool {
-	p := &sqlPool{ttl: ttl}
+	p := &sqlPool{db: db, ttl: ttl}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.connector = sqlstore.NewConnector(p.ctx, db, &p.running)
 	return p
+}
+
+func (p *sqlPool) connections() *connections {
+	conns := newConnections(p.connect, p.ttl)
+	conns.logins.firstTimeout = func() time.Duration { return p.connector.FirstTimeout(p.ttl) }
+	conns.isPoolFull = func() bool { return sqlstore.IsFull(p.db) }
+	return conns
 }
 
 // call runs f, and returns when f has returned or ctx has ended. In the second case, the context of f

@@ -117,13 +117,26 @@ func New(s Store, o Options) (*Cluster, error) {
 	if !o.WithoutProof {
 		c.prover, _ = s.(DeathProver)
 	}
-	c.ctx, c.cancel = context.WithCancel(hooks.WithResting(context.Background(), c.isResting))
+	c.ctx, c.cancel = context.WithCancel(hooks.WithRole(context.Background(), c.role))
 	return c, nil
 }
 
 func (c *Cluster) now() leasing.Instant { return leasing.Instant(c.clock()) }
 
-func (c *Cluster) isResting() bool { return c.reconnectWindow.Load() > 0 }
+func (c *Cluster) role() hooks.Role {
+	switch {
+	case c.reconnectWindow.Load() > 0:
+		return hooks.Resting
+	case c.holding.Load(), c.stop.isSet():
+		return hooks.Holding
+	}
+	select {
+	case <-c.closing:
+		return hooks.Holding
+	default:
+		return hooks.Standby
+	}
+}
 
 // Node implements highlander.Cluster.
 func (c *Cluster) Node() string { return c.config.Name }

@@ -37,6 +37,8 @@ func (d *stopDeadline) begin(now leasing.Instant) {
 
 func (d *stopDeadline) clear() { d.at.Store(0) }
 
+func (d *stopDeadline) isSet() bool { return d.at.Load() != 0 }
+
 // releaseWait returns how long a release that begins now may wait.
 func (d *stopDeadline) releaseWait(now leasing.Instant) time.Duration {
 	return max(0, d.left(now)-minCloseWait)

@@ -7,11 +7,17 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"highlander/internal/hooks"
 )
 
 // Prompt is the patience for a step that takes one round trip. If the step is still unanswered
 // at the next check, another attempt begins.
 const Prompt = Interval / 2
+
+// standbyPatience is a standby's least patience for any longer step. A server that hangs looks like a
+// proxy without a server, and gets all repeated logins at once when it wakes.
+const standbyPatience = 8*time.Second - Prompt
 
 // Progress is where an attempt of [Login] reports its current step. It is safe for concurrent use.
 type Progress struct {
@@ -70,7 +76,11 @@ func (p *Progress) health(ctx context.Context) health {
 	if s == nil {
 		return advancing
 	}
-	overdue := time.Since(s.began) >= s.patience
+	patience := s.patience
+	if patience > Prompt && hooks.IsStandby(ctx) {
+		patience = max(patience, standbyPatience)
+	}
+	overdue := time.Since(s.began) >= patience
 	switch {
 	case s.dialing && overdue, s.hasMoved(ctx):
 		return lost

@@ -11,6 +11,7 @@ import (
 
 	"highlander/internal/base/retry"
 	"highlander/internal/connect/redial"
+	"highlander/internal/hooks"
 )
 
 func TestLogin(t *testing.T) {
@@ -89,6 +90,32 @@ func TestLogin(t *testing.T) {
 					t.Errorf("%d other connections are open", n)
 				}
 			})
+		})
+	}
+}
+
+func TestStandbyRepeatsASilentDialButRarelyALogin(t *testing.T) {
+	connected := func(p *redial.Progress) { p.Connected("db:5432", nil, time.Second-redial.Prompt) }
+	for _, test := range []struct {
+		role hooks.Role
+		step func(*redial.Progress)
+		want int32
+	}{{hooks.Holding, connected, 30}, {hooks.Standby, connected, 4}, {hooks.Standby, (*redial.Progress).Dialing, 60}} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(hooks.WithRole(t.Context(), func() hooks.Role { return test.role }), 29900*time.Millisecond)
+			defer cancel()
+			var running sync.WaitGroup
+			var attempts atomic.Int32
+			_, err := redial.Login(ctx, &running, func(ctx context.Context, p *redial.Progress) (int, error) {
+				attempts.Add(1)
+				test.step(p)
+				<-ctx.Done()
+				return 0, ctx.Err()
+			}, func(int) {})
+			running.Wait()
+			if err == nil || attempts.Load() != test.want {
+				t.Errorf("role %d makes %d attempts, want %d; error: %v", test.role, attempts.Load(), test.want, err)
+			}
 		})
 	}
 }

@@ -13,6 +13,9 @@ const (
 	// under a lock. A new connection does no better then, unless the server's name has moved.
 	timedOutLoginInterval = 12 * time.Second
 
+	// nextTimeoutWithin is how soon such a server answers again. Otherwise it counts as silent.
+	nextTimeoutWithin = 5 * time.Second
+
 	// fullPause is how long Connect waits for a slow connection after a full server has refused a login.
 	fullPause = time.Second
 
@@ -33,10 +36,10 @@ type SlowConns[C any] struct {
 	answered chan C // offers the kept connections whose requests have ended
 	running  sync.WaitGroup
 
-	mu       sync.Mutex
-	kept     map[*request]bool
-	timedOut bool      // the server itself has timed out the last request that it answered
-	loginAt  time.Time // when the last login began beside a kept connection
+	mu         sync.Mutex
+	kept       map[*request]bool
+	timedOutAt time.Time // when the server itself last timed a request out
+	loginAt    time.Time // when the last login began beside a kept connection
 }
 
 // request is a call on a connection, which may outlast its caller.
@@ -83,10 +86,10 @@ func (s *SlowConns[C]) start(ctx context.Context, f func(context.Context) error)
 	r.ctx, r.abort = context.WithCancel(context.WithoutCancel(ctx))
 	s.running.Go(func() {
 		defer close(r.done)
-		if r.err = f(r.ctx); r.ctx.Err() == nil {
+		if r.err = f(r.ctx); isServerTimeout(r.err) {
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			s.timedOut = isServerTimeout(r.err)
+			s.timedOutAt = time.Now()
 		}
 	})
 	return r
@@ -134,6 +137,9 @@ func (s *SlowConns[C]) Connect(ctx context.Context, login func(context.Context) 
 	if conn, ok := s.await(ctx, delay); ok {
 		return conn, nil
 	}
+	if ctx.Err() != nil {
+		return *new(C), context.Cause(ctx)
+	}
 
 	loginCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -175,7 +181,7 @@ func (s *SlowConns[C]) planLogin() (delay time.Duration, hasKept bool) {
 	if len(s.kept) == 0 {
 		return 0, false
 	}
-	if left := timedOutLoginInterval - time.Since(s.loginAt); s.timedOut && left > 0 {
+	if left := min(timedOutLoginInterval-time.Since(s.loginAt), nextTimeoutWithin-time.Since(s.timedOutAt)); left > 0 {
 		return left, true
 	}
 	s.loginAt = time.Now()
@@ -201,6 +207,13 @@ func (s *SlowConns[C]) await(ctx context.Context, d time.Duration) (conn C, ok b
 		}
 	}
 	return conn, ok
+}
+
+// IsEmpty reports whether no connection is kept.
+func (s *SlowConns[C]) IsEmpty() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.kept) == 0
 }
 
 // Drop ends the requests of the kept connections, which are then closed.

@@ -13,8 +13,11 @@ import (
 	"highlander/internal/connect/redial"
 )
 
-// FirstLoginTimeout returns how long a login may take, unless the one before it has timed out.
-func FirstLoginTimeout(ttl time.Duration) time.Duration { return min(ttl/3, redial.Limit) }
+// LoginTimeout is how long a login may take while [redial.Login] can begin another beside it.
+const LoginTimeout = 40 * time.Second
+
+// DialTimeout returns how long a login waits for an address that may be silent.
+func DialTimeout(ttl time.Duration) time.Duration { return min(ttl/3, redial.Limit) }
 
 const (
 	// loginPatience makes another login begin every 5 s, as [redial.Login] checks only at intervals.
@@ -69,6 +72,21 @@ func (c *Connector) Connect(ctx context.Context) (*sql.Conn, error) {
 	return conn, err
 }
 
+// FirstTimeout returns how long Connect may take, unless the call before it has timed out. In a small or
+// busy pool, only a timeout repeats a login.
+func (c *Connector) FirstTimeout(ttl time.Duration) time.Duration {
+	if c.hasRoomFor(maxKept) {
+		return LoginTimeout
+	}
+	return DialTimeout(ttl)
+}
+
+// hasRoomFor reports whether the program retains half of its pool beside more logins.
+func (c *Connector) hasRoomFor(logins int) bool {
+	stats := c.db.Stats()
+	return stats.MaxOpenConnections == 0 || stats.InUse+logins <= stats.MaxOpenConnections/2
+}
+
 // attempt is one login. If that is kept, it continues after the end of ctx.
 func (c *Connector) attempt(ctx context.Context, progress *redial.Progress) (*sql.Conn, error) {
 	if c.db.Stats().Idle > 0 {
@@ -102,10 +120,8 @@ func (c *Connector) attempt(ctx context.Context, progress *redial.Progress) (*sq
 }
 
 // keep keeps a login whose dial has been accepted, if there is room, and reports whether it is kept.
-// The program retains half of its pool.
 func (c *Connector) keep(l *login) bool {
-	stats := c.db.Stats()
-	poolHasRoom := stats.MaxOpenConnections == 0 || stats.InUse < stats.MaxOpenConnections/2
+	poolHasRoom := c.hasRoomFor(1)
 
 	c.mu.Lock()
 	defer c.mu.Unlock()

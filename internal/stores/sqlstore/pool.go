@@ -4,8 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"time"
-
-	"highlander/internal/hooks"
 )
 
 const (
@@ -61,16 +59,6 @@ func giveBack(conn *sql.Conn) {
 	if conn != nil {
 		_ = conn.Close() // it fails only if it was closed before
 	}
-}
-
-// Busy returns a channel that fires when a statement has waited long enough for the node's main
-// connection, and may use a spare one: a renewal must not wait for a statement that hangs. It never
-// fires for a resting node, as the logins of a crowd would overload a server that is only slow.
-func Busy(ctx context.Context, ttl time.Duration) <-chan time.Time {
-	if hooks.IsResting(ctx) {
-		return nil
-	}
-	return time.After(min(ttl/32, time.Second))
 }
 
 // IsFull reports whether all connections that db may open are in use.

@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"highlander/internal/hooks"
 	"highlander/internal/stores/sqlstore"
 )
 
@@ -98,24 +97,6 @@ func TestBorrowEndsWithItsContext(t *testing.T) {
 		defer cancel()
 		if _, err := sqlstore.Borrow(ctx, db); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("Borrow returns %v", err)
-		}
-	})
-}
-
-func TestRestingNodeNeverFindsItsConnectionBusy(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		for _, isResting := range []bool{false, true} {
-			busy := sqlstore.Busy(hooks.WithResting(t.Context(), func() bool { return isResting }), 12*time.Second)
-			select {
-			case <-busy:
-				if isResting {
-					t.Error("a resting node takes a spare connection")
-				}
-			case <-time.After(time.Minute):
-				if !isResting {
-					t.Error("a node that is awake takes no spare connection")
-				}
-			}
 		}
 	})
 }

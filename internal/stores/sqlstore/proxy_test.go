@@ -82,7 +82,7 @@ func returnBehindAProxy(t *testing.T, ttl time.Duration) {
 				}
 				return 30 * time.Second, io.EOF
 			}})
-			reconnect(t, db, sqlstore.FirstLoginTimeout(ttl))
+			reconnect(t, db, sqlstore.DialTimeout(ttl))
 			if late := time.Since(back); late > 2*time.Second {
 				t.Errorf("connected %v after an outage of %v", late, outage)
 			}

@@ -1,0 +1,98 @@
+package redial_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"highlander/internal/base/retry"
+	"highlander/internal/connect/redial"
+	"highlander/internal/connect/servererr"
+)
+
+var (
+	errFull   = servererr.Mark(errors.New("too many clients"), servererr.Full)
+	errLocked = servererr.Mark(errors.New("lock timeout"), servererr.Locked)
+	errDown   = errors.New("down")
+)
+
+// outcome is when and how a request or a login ends.
+type outcome struct {
+	after time.Duration
+	err   error
+}
+
+func (o outcome) request(ctx context.Context) error {
+	if !retry.Sleep(ctx, o.after) {
+		return ctx.Err()
+	}
+	return o.err
+}
+
+func (o outcome) login(ctx context.Context) (string, error) {
+	if err := o.request(ctx); err != nil {
+		return "", err
+	}
+	return "new", nil
+}
+
+func TestSlowConnectionIsKeptUntilANewOneHasLoggedIn(t *testing.T) {
+	const ms, never = time.Millisecond, time.Hour
+	for _, test := range []struct {
+		name           string
+		request, login outcome // the caller gives the request up after 3 s
+		want           string
+		wantTime       time.Duration
+		wantClosed     bool
+	}{
+		{"the address is silent", outcome{after: never}, outcome{after: 10 * ms}, "new", 10 * ms, true},
+		{"the server stalls", outcome{after: 4500 * ms}, outcome{after: never}, "old", 1500 * ms, false},
+		{"the server is full", outcome{after: 3900 * ms}, outcome{err: errFull}, "old", 900 * ms, false},
+		{"the server stays full and slow", outcome{after: never}, outcome{err: errFull}, "", time.Second, false},
+		{"a fail-over is under way", outcome{after: never}, outcome{err: errDown}, "", 10 * ms, false},
+		{"a former primary answers", outcome{after: 3001 * ms}, outcome{after: 200 * ms}, "new", 200 * ms, true},
+		{"the request fails", outcome{3500 * ms, errDown}, outcome{after: 2 * time.Second}, "new", 2 * time.Second, true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				closed := make(chan string, 2)
+				slow := redial.NewSlowConns(func(conn string) { closed <- conn })
+				defer slow.Close()
+				ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+				defer cancel()
+				if isKept, err := slow.Call(ctx, "old", test.request.request); !isKept || !errors.Is(err, context.DeadlineExceeded) {
+					t.Fatalf("Call returns %v, %v", isKept, err)
+				}
+
+				start := time.Now()
+				got, err := slow.Connect(t.Context(), test.login.login)
+				synctest.Wait()
+				if got != test.want || (err != nil) != (got == "") || time.Since(start) != test.wantTime || (len(closed) > 0) != test.wantClosed {
+					t.Errorf("Connect returns %q, %v after %v, and has closed %d connections", got, err, time.Since(start), len(closed))
+				}
+			})
+		})
+	}
+}
+
+// The logins must not stop altogether: a former primary may stay locked.
+func TestLockedServerGetsALoginEveryTwelveSeconds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		slow := redial.NewSlowConns(func(string) {})
+		defer slow.Close()
+		logins := 0
+		for range 15 {
+			if isKept, err := slow.Call(t.Context(), "old", outcome{2 * time.Second, errLocked}.request); !isKept || !errors.Is(err, errLocked) {
+				t.Fatalf("Call returns %v, %v", isKept, err)
+			}
+			if conn, _ := slow.Connect(t.Context(), outcome{}.login); conn == "new" {
+				logins++
+			}
+		}
+		if logins != 3 {
+			t.Errorf("%d logins in 30 s, want 3", logins)
+		}
+	})
+}

@@ -1,0 +1,41 @@
+package sqlstore
+
+import (
+	"context"
+	"time"
+
+	"highlander/internal/connect/redial"
+	"highlander/internal/hooks"
+)
+
+// OfferSpare offers a spare connection to a statement that has waited long enough for the node's main
+// connection: a renewal must not wait for a statement that hangs. The statement keeps waiting for the
+// main connection too, since a slow or full server may not give it another. Call stop when it has either.
+//
+// A standby gets no spare connection, as no child depends on it. Nor does a node that has set a slow
+// connection aside, because it is logging in again already.
+func OfferSpare[C any](ctx context.Context, ttl time.Duration, slow *redial.SlowConns[C], acquire func(context.Context) (C, error), release func(C)) (_ <-chan C, stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	offered, done := make(chan C), make(chan struct{})
+	timer := time.AfterFunc(min(ttl/32, time.Second), func() {
+		defer close(done)
+		if hooks.IsStandby(ctx) || !slow.IsEmpty() {
+			return
+		}
+		conn, err := acquire(ctx)
+		if err != nil {
+			return
+		}
+		select {
+		case offered <- conn:
+		case <-ctx.Done():
+			release(conn)
+		}
+	})
+	return offered, func() {
+		cancel()
+		if !timer.Stop() {
+			<-done
+		}
+	}
+}
