@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"highlander/internal/connect/servererr"
 )
 
 // MemberLister is an optional interface of a [Cluster] that can list its nodes. All clusters of
@@ -214,7 +216,12 @@ type LeaseEnd struct {
 	// time, as is discovered when a netsplit heals. Both nodes then ran the child from OverlapSince
 	// to Time.
 	OverlapSince time.Time `json:"overlap_since,omitzero"`
+
+	serverCause // with ReasonDisconnected; a hint for "highlander status" and the page
 }
+
+// serverCause is an alias, so that the embedded field is not exported.
+type serverCause = servererr.Note
 
 // Reason says why a lease has ended. Later releases may add values.
 type Reason string
@@ -228,7 +235,7 @@ const (
 	ReasonFinished  Reason = "finished"  // the child is done, or was removed from its supervisor
 	ReasonDied      Reason = "died"      // the node crashed, froze or was cut off
 
-	ReasonDisconnected Reason = "disconnected" // the node went on running, but could not reach the server
+	ReasonDisconnected Reason = "disconnected" // the node went on running, but its server was unreachable, slow, full or locked
 	ReasonIneligible   Reason = "ineligible"   // the node failed its eligibility check
 	ReasonNoQuorum     Reason = "no-quorum"    // the node went on running, but reached fewer nodes than its quorum
 )

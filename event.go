@@ -160,6 +160,9 @@ func (l *life) emit(kind EventKind, err error, attrs ...slog.Attr) {
 	if l.held != nil {
 		event.Token = l.held.lease.Token()
 		attrs = append(attrs, slog.Uint64("token", event.Token))
+		if cause := hooks.LossCause(l.held.lease); kind == EventLost && cause != "" {
+			attrs = append(attrs, slog.String("server", string(cause)))
+		}
 	}
 	isUnconfirmed := kind == EventReleased && err != nil // the caller has logged a warning instead
 	if line := l.lineFor(kind, err); line.text != "" && !isUnconfirmed {

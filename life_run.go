@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"highlander/internal/connect/servererr"
 	"highlander/internal/hooks"
 )
 
@@ -100,6 +101,7 @@ func (l *life) service() Service {
 		State:            l.leaseInfo(),
 		Pinner:           unpinnable{},
 		IsLost:           func(string) bool { return false },
+		LossCause:        func() servererr.Cause { return hooks.LossCause(h.lease) },
 		CheckEligibility: l.checkEligibilityForRun,
 		ReportRun:        func(end hooks.RunEnd) { l.reportRunEnd(h, end) },
 		InheritFailures:  func(runs hooks.FailedRuns) { h.update(func(s *failureSeries) { s.inherit(runs) }) },

@@ -205,7 +205,7 @@ func (h *holder) collectAttempts() {
 // finished, including its background processes.
 func (h *holder) collect(a *attempt) bool {
 	for len(a.ends) > 0 {
-		end := h.explainDrain(<-a.ends)
+		end := h.explainLoss(h.explainDrain(<-a.ends))
 		if end.detached {
 			h.daemons.add(a)
 		}
@@ -227,6 +227,14 @@ func (h *holder) collect(a *attempt) bool {
 		a.inBackground, a.run.Outcome = true, end.outcome
 	}
 	return false
+}
+
+// explainLoss adds the state of the server to the recorded cause if that has cost the attempt its lease.
+func (h *holder) explainLoss(end attemptEnd) attemptEnd {
+	if cause := h.control.LossCause(); cause != "" && end.cause == highlander.ErrLeaseLost.Error() {
+		end.cause += "; the server was " + string(cause)
+	}
+	return end
 }
 
 // explainDrain names the setting in the recorded cause if the attempt was stopped because Job.Drain

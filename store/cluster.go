@@ -42,7 +42,9 @@ type Cluster struct {
 	leasesEnd atomic.Int64 // leasing.Ready.LeasesEnd
 	holding   atomic.Bool  // a child runs here, and stops unless the session is renewed
 	ridingOut atomic.Bool  // leasing.Node.IsRidingOut
+	lossCause atomic.Value // the leasing.Loss.Cause of the last lost lease
 	stop      stopDeadline
+	diagnosis diagnosis
 
 	reconnectWindow atomic.Int64  // leasing.Node.ReconnectWindow
 	asked           chan struct{} // has room for one: a question waits for the watch
@@ -99,6 +101,7 @@ func New(s Store, o Options) (*Cluster, error) {
 		config:     leasing.Config{Name: name, Key: leasing.Slug(host, 60) + "-" + incarnation, TTL: o.TTL, RenewInterval: o.RenewInterval, RideOut: o.RideOut},
 		log:        async.Logger(cmp.Or(o.Logger, slog.Default())).With("node", name),
 		clock:      o.Clock,
+		diagnosis:  diagnosis{ttl: o.TTL},
 		wake:       make(chan struct{}, 1),
 		asked:      make(chan struct{}, 1),
 		written:    make(chan struct{}),

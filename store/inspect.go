@@ -9,13 +9,16 @@ import (
 
 	"highlander"
 	"highlander/internal/base/retry"
+	"highlander/internal/connect/servererr"
 	"highlander/internal/hooks"
 	"highlander/store/internal/leasing"
 )
 
 const (
-	// testWriteTimeout is how long Inspect waits for the result of a test write.
-	testWriteTimeout = time.Second
+	// Inspect waits this long for the result of a test write, depending on its caller's deadline. A server
+	// needs up to 2 s to report a lock, and a distant server longer for a login.
+	minTestWriteTimeout = time.Second
+	maxTestWriteTimeout = 6 * time.Second
 
 	// testWriteInterval is the shortest time between two test writes.
 	testWriteInterval = 5 * time.Second
@@ -38,8 +41,10 @@ func (c *Cluster) Inspect(ctx context.Context) (highlander.Report, error) {
 	if err := c.testWrite(ctx); err != nil {
 		return highlander.Report{}, err
 	}
+
+	// Do not wait for the watch again: it is restarted during a long test write, as no node renews.
 	var inspection leasing.Inspection
-	if err := c.ask(ctx, func() { inspection = c.node.Inspect(c.lastWrite.LastWrite) }); err != nil {
+	if err := c.call(func() { inspection = c.node.Inspect(c.lastWrite.LastWrite) }); err != nil {
 		return highlander.Report{}, err
 	}
 	return inspection.Report(), nil
@@ -81,7 +86,7 @@ type writeResult struct {
 func newWriteResult(err error, at leasing.Instant) writeResult {
 	result := writeResult{at: at}
 	if err != nil {
-		result.Refusal = describeRefusal(err)
+		result.Refusal, result.Cause = describeRefusal(err), servererr.CauseOf(err)
 	}
 	return result
 }
@@ -101,7 +106,11 @@ func (c *Cluster) testWrite(ctx context.Context) error {
 		return err
 	}
 
-	writing, cancel := context.WithTimeout(ctx, testWriteTimeout)
+	timeout := maxTestWriteTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		timeout = min(timeout, max(minTestWriteTimeout, (time.Until(deadline)*9/10).Truncate(time.Second)))
+	}
+	writing, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	denied := false
 	switch err = c.swap(writing, Record(record.Encode())); {
@@ -109,10 +118,13 @@ func (c *Cluster) testWrite(ctx context.Context) error {
 		return context.Cause(ctx)
 	case errors.Is(err, fs.ErrPermission):
 		denied = true
-	case err != nil && writing.Err() != nil:
-		err = fmt.Errorf("it has not confirmed one within %v", testWriteTimeout)
+	case err != nil && writing.Err() != nil && servererr.CauseOf(err) == "":
+		err = fmt.Errorf("a write %w after %v", context.DeadlineExceeded, timeout)
 	}
 	return c.call(func() {
+		if err != nil { // the nodes' renewals were late already when the server answered this node's read
+			err = c.diagnosis.explain(err, 0, c.now())
+		}
 		c.lastWrite = newWriteResult(err, c.now())
 		c.lastWrite.Denied = denied
 	})

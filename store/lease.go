@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/connect/servererr"
 	"highlander/internal/hooks"
 	"highlander/store/internal/leasing"
 )
@@ -117,6 +118,12 @@ func (l *clusterLease) IsLost(id string) (isLost bool) {
 	return isLost
 }
 
+// LossCause implements [hooks.ServerLease].
+func (l *clusterLease) LossCause() servererr.Cause {
+	cause, _ := l.cluster.lossCause.Load().(servererr.Cause)
+	return cause
+}
+
 // CheckMove implements [hooks.ServerLease].
 func (l *clusterLease) CheckMove() error {
 	var refusal error
@@ -190,6 +197,7 @@ func (c *Cluster) updateLeases(ready leasing.Ready) {
 		if loss.Conflict {
 			cause = highlander.ErrConflict
 		}
+		c.lossCause.Store(loss.Cause)
 		c.leases[loss.Claim].finish(loss.End, cause)
 	}
 

@@ -6,6 +6,7 @@ import (
 	"time"
 	"unicode"
 
+	"highlander/internal/connect/servererr"
 	"highlander/store/internal/leasing"
 )
 
@@ -34,10 +35,14 @@ func (c *Cluster) logFailure(err error) {
 	o, now := &c.outage, c.now()
 	cause := causeOf(err)
 	o.lastErr = err
+	log := c.log
+	if seen := servererr.CauseOf(err); seen != "" {
+		log = log.With("server", string(seen))
+	}
 	switch {
 	case o.since == 0:
 		*o = outage{since: now, remindedAt: now, causes: []string{cause}, lastErr: err}
-		c.log.Warn("server unavailable, retrying", "error", err)
+		log.Warn("server unavailable, retrying", "error", err)
 		return
 	case now.Sub(o.remindedAt) >= reminderInterval:
 		o.remindedAt = now
@@ -45,10 +50,10 @@ func (c *Cluster) logFailure(err error) {
 	case len(o.causes) < maxCauses && !slices.Contains(o.causes, cause):
 		o.causes = append(o.causes, cause)
 	default:
-		c.log.Debug("server still unavailable", "error", err)
+		log.Debug("server still unavailable", "error", err)
 		return
 	}
-	c.log.Warn("server still unavailable", "error", err, "for", now.Sub(o.since).Round(time.Second))
+	log.Warn("server still unavailable", "error", err, "for", now.Sub(o.since).Round(time.Second))
 }
 
 // causeOf returns the text of an error without the ports and times that differ with each attempt.
@@ -58,6 +63,7 @@ func causeOf(err error) string {
 
 // logRecovery says that an outage is over.
 func (c *Cluster) logRecovery() {
+	c.diagnosis.noteRecovery()
 	if c.outage.since != 0 {
 		c.log.Info("server available again", "after", c.now().Sub(c.outage.since).Round(10*time.Millisecond))
 		c.outage = outage{recoveredAt: c.now()}

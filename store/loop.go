@@ -102,6 +102,7 @@ func (c *Cluster) timeUntil(next leasing.Instant) time.Duration {
 // step does what the node asks for now, and returns when to call step again.
 func (c *Cluster) step() leasing.Instant {
 	c.node.Advance(c.now())
+	c.node.SetServerCause(c.diagnosis.cause(c.lateSince(), c.now()))
 	ready := c.node.Ready()
 	c.reconnectWindow.Store(int64(c.node.ReconnectWindow()))
 

@@ -166,10 +166,12 @@ func TestReportTellsARefusingServerFromDeadNodes(t *testing.T) {
 		cause  string
 		reason highlander.Reason
 	}{
-		"full disk":    {refuse(errors.New("no space left, password=s3cret")), "the server refuses writes: no space left", highlander.ReasonDisconnected},
-		"hung writes":  {func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }, "not confirmed one within 1s", highlander.ReasonDisconnected},
-		"dead nodes":   {nil, "", highlander.ReasonDied},
-		"only a guest": {refuse(fmt.Errorf("table: %w", fs.ErrPermission)), "or the server refuses", highlander.ReasonDied},
+		"full disk":                      {refuse(errors.New("no space left, password=s3cret")), "the server refuses writes: no space left", highlander.ReasonDisconnected},
+		"hung writes":                    {func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }, "the server is slow: a write timed out after 6s", highlander.ReasonDisconnected},
+		"late lock":                      {after(2*time.Second, errLocked), "the server is locked: lock wait timeout", highlander.ReasonDisconnected},
+		"dead nodes of a distant server": {after(4*time.Second, nil), "", highlander.ReasonDied},
+		"dead nodes":                     {nil, "", highlander.ReasonDied},
+		"only a guest":                   {refuse(fmt.Errorf("table: %w", fs.ErrPermission)), "or the server refuses", highlander.ReasonDied},
 	} {
 		inBubble(t, func(b *bubble) {
 			holder := &meteredStore{Store: b.server.Open()}

@@ -101,6 +101,9 @@ func (p *Poller) Watch(ctx context.Context, tell func(Changes)) error {
 		if err != nil {
 			return err
 		}
+		if noteAnswer, ok := ctx.Value(answerKey{}).(func()); ok {
+			noteAnswer()
+		}
 
 		switch {
 		case known == nil:

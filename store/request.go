@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -74,7 +75,7 @@ func (c *Cluster) request(ctx context.Context, prepare func(previous leasing.Req
 
 		previous = request
 		if err := c.swap(ctx, Record(request.Record.Encode())); err != nil {
-			return err
+			return cmp.Or(context.Cause(ctx), err)
 		}
 		if !retry.Sleep(ctx, requestCheckInterval) {
 			return context.Cause(ctx)

@@ -2,9 +2,6 @@ package store
 
 import (
 	"cmp"
-	"errors"
-	"io"
-	"net"
 	"sync/atomic"
 	"time"
 
@@ -32,7 +29,7 @@ func newWritePauses(ttl time.Duration) retry.Backoff {
 
 // noteError sets the pause after an error. Only a server that answers is spared.
 func (r *retries) noteError(err error, now leasing.Instant) {
-	if _, unreachable := errors.AsType[net.Error](err); unreachable || errors.Is(err, io.EOF) {
+	if isNetworkError(err) {
 		r.endRefusal()
 		return
 	}

@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"strings"
 	"time"
@@ -15,14 +14,12 @@ import (
 // further pause is twice as long.
 const firstWatchRetry = 10 * time.Millisecond
 
-var errSilent = errors.New("the server does not answer")
-
 // startWatch starts a watch in place of the old one.
 func (c *Cluster) startWatch() {
 	if c.stopWatch != nil {
 		c.stopWatch()
 	}
-	ctx, cancel := context.WithCancel(c.ctx)
+	ctx, cancel := context.WithCancel(context.WithValue(c.ctx, answerKey{}, c.noteAnswer))
 	c.stopWatch = cancel
 	c.current = false
 	c.watchFailed = false
@@ -33,11 +30,12 @@ func (c *Cluster) startWatch() {
 // the time of timeout.
 func (c *Cluster) replaceWatch(timeout time.Duration) {
 	if !c.current {
+		err := c.explain(context.DeadlineExceeded)
 		if !c.watchFailed {
-			c.logFailure(errSilent)
+			c.logFailure(err)
 		}
 		if timeout == c.config.TTL { // the longest; after a shorter one, the server may only be slow
-			c.answer(errSilent)
+			c.answer(err)
 		}
 	}
 	c.startWatch()
@@ -68,7 +66,7 @@ func (c *Cluster) watch(ctx context.Context) {
 			if err != nil {
 				c.watchFailed = true
 				c.node.HandleWatchError()
-				c.handleError(err)
+				c.handleError(c.explain(err))
 			}
 		})
 
@@ -99,6 +97,7 @@ func (c *Cluster) awaitTurnToReconnect(ctx context.Context) bool {
 }
 
 func (c *Cluster) handleChanges(changes leasing.Changes) {
+	c.noteAnswer()
 	if changes.All {
 		c.current = true
 		c.retries.writeAt = 0 // the server may be back

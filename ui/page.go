@@ -5,6 +5,7 @@ import (
 	"context"
 	"embed"
 	"encoding/json"
+	"fmt"
 	"io/fs"
 	"log/slog"
 	"net/http"
@@ -137,7 +138,7 @@ func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // look asks the cluster what it looks like now. The caller holds p.mu.
 func (p *Page) look() {
-	ctx, cancel := context.WithTimeout(p.ctx, lookWithin)
+	ctx, cancel := context.WithTimeoutCause(p.ctx, lookWithin, fmt.Errorf("no answer within %v", lookWithin))
 	defer cancel()
 	view, err := p.source(ctx)
 	p.looked = time.Now()

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"highlander/internal/connect/servererr"
 )
 
 // Job is a child that does its work in runs, and is idle between them. It keeps its state in the
@@ -36,6 +38,9 @@ type Control struct {
 	// IsLost reports whether the server has lost the record of an id: see [ServerLease]. It is
 	// always false on a cluster without a server.
 	IsLost func(id string) bool
+
+	// LossCause returns the [LossCause] of the lease.
+	LossCause func() servererr.Cause
 
 	// CheckEligibility returns an [IneligibleError] if this node must not start a run. Calls must
 	// not overlap, nor outlast the Job.

@@ -3,6 +3,8 @@ package hooks
 import (
 	"context"
 	"time"
+
+	"highlander/internal/connect/servererr"
 )
 
 // Lifetime is the part of highlander.LeaseInfo that says how long a lease lasts.
@@ -62,6 +64,10 @@ type ServerLease interface {
 	// Otherwise an operator has had it forgotten.
 	IsLost(id string) bool
 
+	// LossCause returns what the node had seen of its server when it last lost a lease, or "" if the
+	// server was not to blame. It covers all leases, because a job also stops with its crontab's lease.
+	LossCause() servererr.Cause
+
 	// CheckMove returns an error if no node could take the id over now.
 	CheckMove() error
 
@@ -76,6 +82,18 @@ type ServerLease interface {
 	// ReleaseTimeout returns how much of [StopTimeout] is left for the release of this lease.
 	ReleaseTimeout() time.Duration
 }
+
+// LossCause returns [ServerLease.LossCause], or "" for another kind of lease.
+func LossCause(lease Lifetime) servererr.Cause {
+	if lease, ok := lease.(ServerLease); ok {
+		return lease.LossCause()
+	}
+	return ""
+}
+
+// FirstAnswerTimeout is how long the login to a server and the first read may take together. With TLS and a
+// password they need about a dozen round trips, which may take 500 ms each.
+const FirstAnswerTimeout = 8 * time.Second
 
 // StopTimeout is how long a node that stops waits for a server that does not answer, for all of its
 // releases and the end of its session together.

@@ -25,10 +25,14 @@ const (
 	// warnings about hosts are not urgent.
 	clusterInterval = 10 * time.Second
 
-	// inspectTimeout limits Inspect and the loading of the checkpoint. "highlander status" waits equally long.
+	// inspectTimeout limits Inspect and the loading of the checkpoint.
 	inspectTimeout = 5 * time.Second
 
-	// requestTimeout limits the short requests to the cluster, such as Lookup, Save and Release. It also limits
+	// saveTimeout limits the save in a check of the cluster. It allows for a slow server, because --notify
+	// runs only after a save has succeeded.
+	saveTimeout = 4 * time.Second
+
+	// requestTimeout limits the short requests to the cluster, such as Lookup and Release. It also limits
 	// the whole of the watcher's final check of the cluster at shutdown.
 	requestTimeout = time.Second
 )
@@ -280,7 +284,7 @@ func (w *Watcher) round(ctx context.Context) {
 
 	w.tracker.alertOnSentRuns(w.takeFailedRuns())
 	w.updateNotifications()
-	w.save(ctx)
+	w.save(ctx, saveTimeout)
 	for _, m := range messages {
 		w.to.Send(m)
 	}
@@ -316,14 +320,14 @@ func (w *Watcher) load(ctx context.Context) {
 
 // save writes the checkpoint if it has changed, provided that this node holds the reporter lease and has loaded
 // the previous checkpoint. After an error, the next check of the cluster tries again.
-func (w *Watcher) save(ctx context.Context) {
+func (w *Watcher) save(ctx context.Context, timeout time.Duration) {
 	c, ok := w.checkpointer()
 	data, included := w.tracker.encode()
 	if !ok || !w.isLoaded || bytes.Equal(data, w.saved) {
 		return
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if err := c.Save(ctx, data); err != nil {
 		w.saved = nil // the write may or may not have been applied, so force another save

@@ -93,7 +93,7 @@ func (w *Watcher) nextCall() (*notification, Message) {
 func (w *Watcher) call(ctx context.Context, n *notification, m Message) (ok bool) {
 	err := w.to.Notify(m)
 	w.tracker.observeCall(time.Now(), n, m, err)
-	w.save(context.WithoutCancel(ctx))
+	w.save(context.WithoutCancel(ctx), requestTimeout) // short, since the process may be exiting
 	return err == nil
 }
 

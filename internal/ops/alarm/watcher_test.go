@@ -353,3 +353,26 @@ func TestRunThatIsCorrectedBeforeTheNextRoundIsReported(t *testing.T) {
 		expectTexts(t, calls, "job: last run failed", "job: recovered")
 	})
 }
+
+// slowStore needs longer than requestTimeout for each write.
+type slowStore struct{ store.Store }
+
+func (s slowStore) Swap(ctx context.Context, records ...store.Record) error {
+	time.Sleep(requestTimeout * 3 / 2)
+	return s.Store.Swap(ctx, records...)
+}
+
+func TestRecordIsSavedOnASlowServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, err := store.New(slowStore{storetest.NewServer().Open()}, store.Options{Clock: func() time.Duration { return time.Duration(time.Now().UnixNano()) }})
+		suite.Must(t, err)
+		defer func() { _ = c.Close() }() // the server may be too slow for it
+
+		w := NewWatcher(c, Program{IDs: []string{"mailer"}}, Receivers{Send: func(Message) {}})
+		w.await(t.Context(), nil)
+		w.becomeReporter()
+		if w.round(t.Context()); w.saved == nil {
+			t.Error("the record is not saved, so --notify would not run")
+		}
+	})
+}

@@ -105,11 +105,11 @@ func noHolderProblem(id highlander.IDStatus) Problem {
 	last := id.History[0]
 	p.Since = last.Time
 	if last.Node != "" {
-		p.Detail = fmt.Sprintf("last on %s, which %s", Host(last.Node), reasonPhrase(last.Reason))
+		p.Detail = fmt.Sprintf("last on %s, which %s", Host(last.Node), reasonPhrase(last))
 	}
 	if left, found := leftForIneligible(id); found {
 		p.Since = left.Time
-		p.Detail = fmt.Sprintf("last on %s, which %s, and then on %s, which %s", Host(left.Node), reasonPhrase(left.Reason), Host(last.Node), reasonPhrase(last.Reason))
+		p.Detail = fmt.Sprintf("last on %s, which %s, and then on %s, which %s", Host(left.Node), reasonPhrase(left), Host(last.Node), reasonPhrase(last))
 	}
 	if deaths := DeathsInRow(id); deaths >= hooks.CrashLoopFailures {
 		p.Detail += fmt.Sprintf(" (as did the %d holders before it)", deaths-1)

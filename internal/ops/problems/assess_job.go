@@ -162,8 +162,8 @@ func hasFailed(run cron.Result) bool {
 // failedRun returns the problem of a job whose last run has failed.
 func failedRun(id highlander.IDStatus, run cron.Result) Problem {
 	p := Problem{Kind: RunFailed, Since: endOf(run), isEvent: true, Detail: "on " + Host(run.Node)}
-	if wasDisconnected(id, run) {
-		p.Detail += ", which " + reasonPhrase(highlander.ReasonDisconnected)
+	if i := indexOfDisconnection(id, run); i >= 0 {
+		p.Detail += ", which " + reasonPhrase(id.History[i])
 	}
 
 	last := id.Failure
@@ -188,10 +188,13 @@ func failedRun(id highlander.IDStatus, run cron.Result) Problem {
 	return withError(p, last)
 }
 
-// wasDisconnected reports whether a run was cut short because its node could not reach the server.
-func wasDisconnected(id highlander.IDStatus, run cron.Result) bool {
+// indexOfDisconnection returns the index in id.History of the server's outage that cut a run short, or -1.
+func indexOfDisconnection(id highlander.IDStatus, run cron.Result) int {
+	if run.Outcome != cron.Interrupted {
+		return -1
+	}
 	const margin = 10 * time.Second // the lease can end after the run, because the holder first tries to save the result
-	return run.Outcome == cron.Interrupted && slices.ContainsFunc(id.History, func(end highlander.LeaseEnd) bool {
+	return slices.IndexFunc(id.History, func(end highlander.LeaseEnd) bool {
 		return end.Reason == highlander.ReasonDisconnected && Host(end.Node) == Host(run.Node) &&
 			end.Time.After(run.Started) && end.Time.Before(endOf(run).Add(margin))
 	})

@@ -12,6 +12,7 @@ import (
 
 	"highlander"
 	"highlander/internal/base/nodename"
+	"highlander/internal/connect/servererr"
 )
 
 // maxNamed is how many similar ids or texts are listed individually. A larger group is summarized.
@@ -68,15 +69,18 @@ func Cause(end highlander.LeaseEnd) string {
 	if end.Node == "" { // earlier versions of Highlander did not record the node
 		return "the holder released the lease"
 	}
-	return end.Node + " " + reasonPhrase(end.Reason)
+	return end.Node + " " + reasonPhrase(end)
 }
 
 // reasonPhrase describes why a lease ended, as a phrase that follows the name of the node.
-func reasonPhrase(reason highlander.Reason) string {
-	switch reason {
+func reasonPhrase(end highlander.LeaseEnd) string {
+	switch end.Reason {
 	case highlander.ReasonDied:
 		return "died, froze or was cut off"
 	case highlander.ReasonDisconnected:
+		if cause := servererr.NoteOf(&end); cause.IsReachable() {
+			return "found the server " + string(cause)
+		}
 		return "could not reach the server"
 	case highlander.ReasonNoQuorum:
 		return "lost its quorum"
@@ -93,5 +97,5 @@ func reasonPhrase(reason highlander.Reason) string {
 	case highlander.ReasonFinished:
 		return "finished it"
 	}
-	return fmt.Sprintf("released it (%s)", reason)
+	return fmt.Sprintf("released it (%s)", end.Reason)
 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"highlander/internal/connect/servererr"
 	"highlander/internal/hooks"
 	"highlander/internal/test/suite"
 	"highlander/store"
@@ -22,6 +23,7 @@ type server struct {
 	mirror   *mirror // nil unless the nodes poll
 
 	switchOvers atomic.Int32
+	blockage    atomic.Pointer[blockage] // nil while writes pass
 }
 
 // serverNode is a node of a server. Like a node of highlandertest, it stands for a process.
@@ -83,6 +85,38 @@ func (s *server) refuse() (allow func()) {
 	}
 }
 
+// blockage keeps the server from committing writes, while it answers reads.
+type blockage struct {
+	cause servererr.Cause
+	over  chan struct{}
+}
+
+// block holds up all writes until unblock is called.
+func (s *server) block(cause servererr.Cause) (unblock func()) {
+	b := &blockage{cause, make(chan struct{})}
+	s.blockage.Store(b)
+	return func() {
+		s.blockage.Store(nil)
+		close(b.over)
+	}
+}
+
+// await waits for the end of the blockage. A slow server says nothing, and others soon state the cause.
+func (b *blockage) await(ctx context.Context) error {
+	var stated <-chan time.Time
+	if b.cause != servererr.Slow {
+		stated = time.After(time.Second)
+	}
+	select {
+	case <-b.over:
+		return nil
+	case <-stated:
+		return servererr.Mark(errors.New("the write was given up"), b.cause)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
 // recordRest adds the rest that a renewal states to the journal. It ignores other records.
 func (s *server) recordRest(r store.Record) {
 	if !strings.HasPrefix(r.Key, store.SessionPrefix) || !strings.Contains(r.Value, `"rest_ms"`) {
@@ -121,6 +155,11 @@ type distantStore struct {
 // Swap implements [store.Store].
 func (s *distantStore) Swap(ctx context.Context, records ...store.Record) error {
 	time.Sleep(s.server.config.Latency)
+	if b := s.server.blockage.Load(); b != nil {
+		if err := b.await(ctx); err != nil {
+			return err
+		}
+	}
 	for _, r := range records {
 		s.server.recordRest(r)
 	}

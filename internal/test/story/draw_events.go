@@ -3,6 +3,8 @@ package story
 import (
 	"slices"
 	"time"
+
+	"highlander/internal/connect/servererr"
 )
 
 // maxReplicas is how many replicas a drawn story has at most, except during a surge and in a crowd.
@@ -98,7 +100,8 @@ func (p *plot) outage() Action {
 	if p.Cluster.RideOut > 0 { // after a longer one two children run, which no rule allows
 		cutOff.For = min(length, ttl/2)
 	}
-	return oneOf[Action](p.dice, Hang{length}, Refuse{length}, SwitchOver{length}, cutOff)
+	block := Block{length, oneOf(p.dice, servererr.Slow, servererr.Full, servererr.Locked)}
+	return oneOf[Action](p.dice, Hang{length}, block, Refuse{length}, SwitchOver{length}, cutOff)
 }
 
 func (p *plot) command() Action {

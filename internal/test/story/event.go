@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"highlander/cron"
+	"highlander/internal/connect/servererr"
 )
 
 // Event is one thing that happens to the replicas.
@@ -91,6 +92,20 @@ func (a Hang) do(w *world) { w.suffer(nil, a.For, w.backend.(*server).Hang()) }
 type Refuse struct{ For time.Duration }
 
 func (a Refuse) do(w *world) { w.suffer(nil, a.For, w.backend.(*server).refuse()) }
+
+// Block has the server answer reads, but not commit writes.
+type Block struct {
+	For   time.Duration
+	Cause servererr.Cause // slow, full or locked
+}
+
+func (a Block) do(w *world) {
+	w.record(func(j *Journal) {
+		j.Outages = append(j.Outages, &Outage{Span: Span{now(), now() + a.For}, Cause: a.Cause})
+	})
+	defer w.backend.(*server).block(a.Cause)()
+	time.Sleep(a.For)
+}
 
 // SwitchOver is like Refuse, but the nodes then find another server, which may have lost writes for all
 // that they know. A restart of Redis looks the same.

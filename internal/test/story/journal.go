@@ -7,6 +7,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
+	"highlander/internal/connect/servererr"
 )
 
 // Never is later than every time in a story. Times are durations since its start.
@@ -157,7 +158,8 @@ func (r *Run) isFailure() bool {
 // Outage is a time in which processes could not use the server, or their embedded cluster.
 type Outage struct {
 	Span
-	Only *Process // nil if it affects all
+	Only  *Process        // nil if it affects all
+	Cause servererr.Cause // of a [Block]
 }
 
 func (o *Outage) affects(p *Process) bool { return o.Only == nil || o.Only == p }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/connect/servererr"
 )
 
 // recordsRule is the rule that Inspect says what happened.
@@ -53,6 +54,13 @@ func (c recordsRule) checkHistory(child Child, s Snapshot) {
 		}
 		if !slices.ContainsFunc(c.Processes, explains) {
 			c.failf(child.ID, at, "nothing explains that a lease of %s has ended as %q", end.Node, end.Reason)
+		}
+
+		// Any server looks slow when it returns from an outage, but the other causes need a statement.
+		cause := servererr.NoteOf(&end)
+		isStated := func(o *Outage) bool { return o.Cause == cause && o.From <= s.At }
+		if (cause == servererr.Full || cause == servererr.Locked) && !slices.ContainsFunc(c.Outages, isStated) {
+			c.failf(child.ID, at, "status says that the server was %s, which it never was", cause)
 		}
 	}
 }

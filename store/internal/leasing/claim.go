@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/connect/servererr"
 	"highlander/internal/placement"
 )
 
@@ -48,7 +49,8 @@ type claim struct {
 	// lease.
 	stopping     bool // the child was told to stop
 	lostAt       Instant
-	disconnected bool // the lease was lost because the server did not confirm a renewal
+	disconnected bool            // the lease was lost because the server did not confirm a renewal
+	cause        servererr.Cause // why it did not, if known
 
 	// extended is true if this node was riding out an outage when it lost or released the lease. Another node
 	// may then have held the id at the same time.

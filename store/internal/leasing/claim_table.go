@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/connect/servererr"
 )
 
 // claimTable holds this node's claims, and moves each from waiting to holding to released.
@@ -17,6 +18,8 @@ type claimTable struct {
 	node     string             // Config.Name
 	byNumber map[ClaimID]*claim // the claims for which Release has not been called yet
 	last     ClaimID
+
+	serverCause servererr.Cause // from Node.SetServerCause
 
 	sharedEnd Instant // the end of all leases without an ownEnd, as last reported in Ready.LeasesEnd
 
@@ -113,7 +116,10 @@ func (t *claimTable) expire(c *claim, v *validity, now Instant) Loss {
 	// that this process was suspended, so the server is not necessarily at fault.
 	const maxDelay = time.Second
 	c.disconnected = now.Sub(stopAt(c.ownEnd, c.StopWithin)) < maxDelay
-	return Loss{Claim: c.number, End: c.ownEnd}
+	if c.disconnected {
+		c.cause = t.serverCause
+	}
+	return Loss{Claim: c.number, End: c.ownEnd, Cause: c.cause}
 }
 
 // concede marks a lease as lost because another node has taken the id or expired this node's session. The
@@ -142,6 +148,7 @@ func (t *claimTable) end(c *claim, v *validity, clock clock) highlander.LeaseEnd
 	}
 
 	id, end := c.id, highlander.LeaseEnd{Time: clock.timeOfDay(), Node: t.node, Reason: c.endReason()}
+	servererr.SetNote(&end, c.cause)
 	id.lease = nil
 	id.ended = &endedLease{token: c.token, at: clock.now, lostAt: c.lostAt, began: c.began, end: end, condition: c.condition, extended: c.extended}
 

@@ -8,6 +8,7 @@ import (
 
 	"highlander"
 	"highlander/internal/base/nodename"
+	"highlander/internal/connect/servererr"
 	"highlander/internal/placement"
 )
 
@@ -21,9 +22,15 @@ import (
 // a record in progress at a time, so writing the condition at once would delay the release.
 const conditionDelay = 100 * time.Millisecond
 
-// history is a []highlander.LeaseEnd as JSON text, newest first. Keeping it as text avoids parsing it until
+// history is a []storedEnd as JSON text, newest first. Keeping it as text avoids parsing it until
 // it is needed, and keeps idValue comparable with ==.
 type history string
+
+// storedEnd is an entry of a history. Releases up to 0.7 drop Server when they change the history.
+type storedEnd struct {
+	highlander.LeaseEnd
+	Server servererr.Cause `json:"server,omitempty"`
+}
 
 func (h history) MarshalJSON() ([]byte, error) { return []byte(h), nil }
 
@@ -33,9 +40,14 @@ func (h *history) UnmarshalJSON(text []byte) error {
 }
 
 func (h history) ends() []highlander.LeaseEnd {
-	var ends []highlander.LeaseEnd
-	if h == "" || json.Unmarshal([]byte(h), &ends) != nil {
+	var stored []storedEnd
+	if h == "" || json.Unmarshal([]byte(h), &stored) != nil {
 		return nil
+	}
+	ends := make([]highlander.LeaseEnd, len(stored))
+	for i, end := range stored {
+		ends[i] = end.LeaseEnd
+		servererr.SetNote(&ends[i], end.Server)
 	}
 	return ends
 }
@@ -85,7 +97,11 @@ func (h history) amended(lost *endedLease) history {
 }
 
 func (h history) replacedBy(ends []highlander.LeaseEnd) history {
-	text, err := json.Marshal(ends[:min(len(ends), highlander.MaxHistory)])
+	stored := make([]storedEnd, min(len(ends), highlander.MaxHistory))
+	for i := range stored {
+		stored[i] = storedEnd{ends[i], servererr.NoteOf(&ends[i])}
+	}
+	text, err := json.Marshal(stored)
 	if err != nil { // a damaged record contained a time that JSON cannot encode
 		return h
 	}

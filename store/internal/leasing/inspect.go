@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/connect/servererr"
 	"highlander/internal/hooks"
 )
 
@@ -38,8 +39,9 @@ type inspectedID struct {
 // LastWrite is the result of the driver's latest write. If no session is being renewed, either all nodes have
 // died or the server refuses their writes. Inspect uses LastWrite to tell which.
 type LastWrite struct {
-	Refusal string // the error text; empty if the write succeeded
-	Denied  bool   // this client lacks write permission; other nodes may still be able to write
+	Refusal string          // the error text; empty if the write succeeded
+	Cause   servererr.Cause // if it is set, Refusal says it too, and the server has not refused the write
+	Denied  bool            // this client lacks write permission; other nodes may still be able to write
 }
 
 func inspect(ids idTable, l liveness, last LastWrite) Inspection {
@@ -50,12 +52,14 @@ func inspect(ids idTable, l liveness, last LastWrite) Inspection {
 	case last.Refusal == "" || !l.areAllSilent():
 	case last.Denied:
 		inspection.pause = highlander.Pause{Cause: "no node renews: all have died, or the server refuses their writes"}
+	case last.Cause != "":
+		inspection.pause, isRefused = highlander.Pause{Cause: last.Refusal}, true
 	default:
 		inspection.pause, isRefused = highlander.Pause{Cause: "the server refuses writes: " + last.Refusal}, true
 	}
 	for _, id := range ids {
 		if id.isListed(l) && !hooks.IsHidden(id.name) {
-			inspection.ids = append(inspection.ids, id.inspect(l, isRefused))
+			inspection.ids = append(inspection.ids, id.inspect(l, isRefused, last.Cause))
 		}
 	}
 	return inspection
@@ -82,7 +86,7 @@ func (id *idState) wasNeverHeld() bool {
 	return id.holder == nil && id.Token == firstToken && id.History == ""
 }
 
-func (id *idState) inspect(l liveness, isRefused bool) inspectedID {
+func (id *idState) inspect(l liveness, isRefused bool, cause servererr.Cause) inspectedID {
 	inspected := inspectedID{
 		status:    highlander.IDStatus{ID: id.name, State: highlander.IDVacant, Failures: id.Failures},
 		since:     id.Since,
@@ -107,6 +111,7 @@ func (id *idState) inspect(l liveness, isRefused bool) inspectedID {
 		// If the server refuses writes, that explains the missing renewals, so do not report a death.
 		if isRefused && end.Reason == highlander.ReasonDied {
 			end.Reason = highlander.ReasonDisconnected
+			servererr.SetNote(&end, cause)
 		}
 		inspected.status.History = []highlander.LeaseEnd{end}
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 
 	"highlander"
+	"highlander/internal/connect/servererr"
 	"highlander/internal/hooks"
 )
 
@@ -192,6 +193,9 @@ func (n *Node) awaitStop(id *idState) Instant {
 	n.endLease(id)
 	return Never
 }
+
+// SetServerCause sets the cause to record for leases that run out from now on. No decision depends on it.
+func (n *Node) SetServerCause(cause servererr.Cause) { n.claims.serverCause = cause }
 
 // endLease ends this node's lease of an id, if it holds one.
 func (n *Node) endLease(id *idState) {

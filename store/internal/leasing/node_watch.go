@@ -3,6 +3,9 @@ package leasing
 // HandleChanges applies the records that the watch has reported. If they reveal that the server has lost
 // writes, it begins a roll call.
 func (n *Node) HandleChanges(changes Changes) {
+	if !n.watch.synced && n.now.Sub(n.watch.lastEventAt) >= idleWatchTimeout(n.config.TTL) {
+		n.recovery.noteFailure(n.now) // the first watch has extra time, so it may have outlasted an outage
+	}
 	n.watch.noteEvent(n.now, n.pace.firstWatchTimeout())
 
 	records := changes.Records

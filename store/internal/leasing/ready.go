@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/connect/servererr"
 )
 
 // Ready is the work that the driver must do after a call of [Node.Ready].
@@ -59,8 +60,9 @@ type Lease struct {
 // Loss reports that a lease is lost, so its child must stop.
 type Loss struct {
 	Claim    ClaimID
-	End      Instant // when the child must have stopped, because the id's next child may then start
-	Conflict bool    // another node has taken the id or expired this node's session
+	End      Instant         // when the child must have stopped, because the id's next child may then start
+	Conflict bool            // another node has taken the id or expired this node's session
+	Cause    servererr.Cause // from Node.SetServerCause, if the server has not confirmed a renewal in time
 }
 
 // Expiry describes the end of another node's session, for the log.

@@ -9,6 +9,7 @@ import (
 // would keep restarting their watches.
 func TestWatchTimeoutDoublesUpToTheTTL(t *testing.T) {
 	w := newWatch(ttl, 0)
+	w.noteEvent(0, ttl/3)
 	var now Instant
 	expectTimeout := func(want time.Duration) {
 		t.Helper()

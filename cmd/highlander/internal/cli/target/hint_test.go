@@ -30,7 +30,7 @@ func TestHintNamesTheSettingsOfAUnit(t *testing.T) {
 func TestOnlyAUserWhoNamedNoClusterGetsTheHint(t *testing.T) {
 	refuse := func(context.Context) (string, error) { return "", errors.New("connection refused") }
 	for url, want := range map[string]bool{"": true, "gossip://127.0.0.1:0": false} {
-		if _, err := query(t.Context(), &Cluster{url: url}, refuse); strings.Contains(err.Error(), "--cluster") != want {
+		if _, err := query(t.Context(), &Cluster{url: url}, queryTimeout, refuse); strings.Contains(err.Error(), "--cluster") != want {
 			t.Errorf("%q: the error is %v", url, err)
 		}
 	}

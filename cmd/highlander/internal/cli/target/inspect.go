@@ -11,37 +11,47 @@ import (
 
 	"highlander"
 	"highlander/gossip"
+	"highlander/internal/hooks"
 )
 
-// queryTimeout is how long the cluster may take for one answer.
-const queryTimeout = 5 * time.Second
+const (
+	// queryTimeout is how long an embedded cluster may take for one answer.
+	queryTimeout = 5 * time.Second
+
+	// inspectTimeout leaves time to watch silent nodes, and then to test a write on a distant server.
+	inspectTimeout = 11 * time.Second
+)
 
 // Inspect returns what the cluster looks like now, without taking part in it.
 func (c *Cluster) Inspect(ctx context.Context) (highlander.Report, error) {
 	if c.server == nil {
-		return query(ctx, c, func(ctx context.Context) (highlander.Report, error) {
+		return query(ctx, c, queryTimeout, func(ctx context.Context) (highlander.Report, error) {
 			report, err := gossip.Inspect(ctx, c.gossip)
 			return report, cmp.Or(errors.Unwrap(err), err) // without the name of the function
 		})
 	}
 	// Inspect takes seconds if all nodes have died, so the time to connect is not taken from it.
-	if _, err := query(ctx, c, c.server.Members); err != nil {
+	if _, err := query(ctx, c, hooks.FirstAnswerTimeout, c.server.Members); err != nil {
 		return highlander.Report{}, err
 	}
-	return query(ctx, c, c.server.Inspect)
+	return query(ctx, c, inspectTimeout, c.server.Inspect)
 }
 
 // Coordinator returns the coordinator of an embedded cluster.
 func (c *Cluster) Coordinator(ctx context.Context) (string, error) {
-	return query(ctx, c, func(ctx context.Context) (string, error) {
+	return query(ctx, c, queryTimeout, func(ctx context.Context) (string, error) {
 		seen, err := gossip.Look(ctx, c.gossip)
 		return seen.Coordinator, err
 	})
 }
 
 // query calls ask with a time-out. Its error says where the cluster was looked for.
-func query[T any](ctx context.Context, c *Cluster, ask func(context.Context) (T, error)) (T, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, queryTimeout, fmt.Errorf("no answer within %v%s", queryTimeout, proxyHint(c.url)))
+func query[T any](ctx context.Context, c *Cluster, timeout time.Duration, ask func(context.Context) (T, error)) (T, error) {
+	silence := fmt.Errorf("no answer within %v%s", timeout, proxyHint(c.url))
+	if c.server != nil {
+		silence = fmt.Errorf("the server is unreachable or hangs: %w", silence)
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, silence)
 	defer cancel()
 	answer, err := ask(ctx)
 	switch {

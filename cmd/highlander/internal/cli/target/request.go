@@ -23,7 +23,7 @@ const (
 
 // MoveAway moves an id, and returns the node that has it then.
 func (c *Cluster) MoveAway(ctx context.Context, id, to string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, movedWithin)
+	ctx, cancel := context.WithTimeoutCause(ctx, movedWithin, fmt.Errorf("gave up after %v", movedWithin))
 	defer cancel()
 
 	report, err := c.Inspect(ctx)

@@ -47,6 +47,6 @@ func (c *Cluster) ForgetsAtRestart(ctx context.Context) bool {
 	if c.server != nil {
 		return false
 	}
-	seen, err := query(ctx, c, func(ctx context.Context) (gossip.View, error) { return gossip.Look(ctx, c.gossip) })
+	seen, err := query(ctx, c, queryTimeout, func(ctx context.Context) (gossip.View, error) { return gossip.Look(ctx, c.gossip) })
 	return err == nil && !seen.Durable
 }
