@@ -167,6 +167,13 @@ func (m *stateMachine) undoAttempt(now time.Time, r attemptReport) {
 func (m *stateMachine) correctResult(now time.Time, i int, r attemptReport) {
 	e := m.Results[i]
 	e.Key = ""
+	if isLeaseLoss(e.Error) { // the result is right, but its holder has not passed it on: see endOwnAttempt
+		m.Results[i], m.changed = e, true
+		if !slices.ContainsFunc(m.ended, func(end runEnd) bool { return end.Tick.Equal(e.Tick.time()) }) {
+			m.noteEnd(e, false)
+		}
+		return
+	}
 	m.count(string(Interrupted), -1)
 
 	switch {
@@ -192,6 +199,9 @@ func (m *stateMachine) correctResult(now time.Time, i int, r attemptReport) {
 	m.count(string(e.Outcome), 1)
 	m.noteEnd(e, true)
 }
+
+// isLeaseLoss reports whether cause is what a holder records for its own attempt when it loses its lease.
+func isLeaseLoss(cause string) bool { return strings.HasPrefix(cause, highlander.ErrLeaseLost.Error()) }
 
 const (
 	// deliveries is how many times each attemptReport is sent to the next holder, because messages

@@ -323,6 +323,13 @@ func (m *stateMachine) endOwnAttempt(now time.Time, run entry, end attemptEnd) {
 	r := attemptReport{key: run.Key, attempt: run.Attempts, started: true, end: end}
 	m.applyReport(now, r)
 
+	// A slow server may store the result after this holder has given up the save, and then no holder would
+	// raise the alarm. So the result keeps its key, by which the next holder matches the attemptReport.
+	isOfRun := func(e entry) bool { return e.Tick == run.Tick && e.Outcome == Interrupted }
+	if i := slices.IndexFunc(m.Results, isOfRun); i >= 0 && isLeaseLoss(end.cause) {
+		m.Results[i].Key = run.Key
+	}
+
 	if end.background == BackgroundRunning {
 		m.inBackground++
 		// The next holder applies this attemptReport only after this holder's lease has ended, and
