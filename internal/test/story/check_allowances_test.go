@@ -55,11 +55,11 @@ func TestCallMayBeDroppedOnlyIfTheChildCanRideTheOutageOut(t *testing.T) {
 	}
 }
 
-// Six nodes are three times the size of this crowd, so two answers of a resting node take 3.6 s.
+// With this CrowdSize, six nodes answer as slowly as 90 do by default: two answers take 3.6 s.
 func TestRollCallOfACrowdMayTakeTwoAnswers(t *testing.T) {
 	t.Parallel()
 	j := Play(t, Story{
-		Cluster:  Cluster{Kind: Notifying, CrowdSize: 2},
+		Cluster:  Cluster{Kind: Notifying, CrowdSize: 1},
 		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker"}}}},
 		Replicas: replicasOn("a", "b", "c", "d", "e", "f"),
 		Events:   []Event{{After: 10 * second, Action: SwitchOver{20 * second}}},
