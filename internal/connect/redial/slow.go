@@ -6,15 +6,24 @@ import (
 	"time"
 
 	"highlander/internal/connect/servererr"
+	"highlander/internal/hooks"
 )
 
 const (
 	// timedOutLoginInterval is the time between two logins while the server itself times requests out, as
 	// under a lock. A new connection does no better then, unless the server's name has moved.
-	timedOutLoginInterval = 12 * time.Second
+	timedOutLoginInterval = 15 * time.Second
 
 	// nextTimeoutWithin is how soon such a server answers again. Otherwise it counts as silent.
 	nextTimeoutWithin = 5 * time.Second
+
+	// A resting node waits for restingPatience before it logs in, and skips the login up to maxRestingReuses
+	// times in a row if a kept connection answers. One login of each node can overload a small server.
+	restingPatience  = 3 * time.Second
+	maxRestingReuses = 30
+
+	// handOverTime is enough for a connection that has answered, or whose watch is just ending, to be offered.
+	handOverTime = 20 * time.Millisecond
 
 	// fullPause is how long Connect waits for a slow connection after a full server has refused a login.
 	fullPause = time.Second
@@ -39,7 +48,9 @@ type SlowConns[C any] struct {
 	mu         sync.Mutex
 	kept       map[*request]bool
 	timedOutAt time.Time // when the server itself last timed a request out
+	keptAt     time.Time // when the last connection was kept
 	loginAt    time.Time // when the last login began beside a kept connection
+	reuses     int       // calls of Connect since the last login
 }
 
 // request is a call on a connection, which may outlast its caller.
@@ -98,7 +109,7 @@ func (s *SlowConns[C]) start(ctx context.Context, f func(context.Context) error)
 func (s *SlowConns[C]) keep(conn C, r *request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.kept[r] = true
+	s.kept[r], s.keptAt = true, time.Now()
 	s.running.Go(func() {
 		defer r.abort()
 		if !s.offer(conn, r) {
@@ -133,8 +144,7 @@ func isServerTimeout(err error) bool {
 // Connect returns a new connection and closes the kept ones, or returns a kept connection that answers
 // first. login must return soon after its context ends, and should mark an error as [servererr.Full].
 func (s *SlowConns[C]) Connect(ctx context.Context, login func(context.Context) (C, error)) (C, error) {
-	delay, hasKept := s.planLogin()
-	if conn, ok := s.await(ctx, delay); ok {
+	if conn, ok := s.reuse(ctx); ok {
 		return conn, nil
 	}
 	if ctx.Err() != nil {
@@ -164,7 +174,7 @@ func (s *SlowConns[C]) Connect(ctx context.Context, login func(context.Context) 
 		case r := <-result:
 			if r.err == nil {
 				s.Drop()
-			} else if hasKept {
+			} else if s.hasKept() {
 				if conn, ok := s.await(ctx, pauseAfter(r.err)); ok {
 					return conn, nil
 				}
@@ -174,19 +184,39 @@ func (s *SlowConns[C]) Connect(ctx context.Context, login func(context.Context) 
 	}
 }
 
-// planLogin returns how long to wait for a kept connection before a login begins.
-func (s *SlowConns[C]) planLogin() (delay time.Duration, hasKept bool) {
+// reuse waits for a kept connection for as long as the server should be spared a login.
+func (s *SlowConns[C]) reuse(ctx context.Context) (conn C, ok bool) {
+	for maySkip, _ := s.maySkipLogin(ctx); maySkip; {
+		conn, ok = s.await(ctx, handOverTime)
+		if _, until := s.maySkipLogin(ctx); ok || ctx.Err() != nil || !s.hasKept() || time.Now().After(until) {
+			break
+		}
+	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.kept) == 0 {
-		return 0, false
+	if ok {
+		s.reuses++
+	} else if len(s.kept) > 0 && ctx.Err() == nil {
+		s.reuses, s.loginAt = 0, time.Now()
 	}
-	if left := min(timedOutLoginInterval-time.Since(s.loginAt), nextTimeoutWithin-time.Since(s.timedOutAt)); left > 0 {
-		return left, true
-	}
-	s.loginAt = time.Now()
-	return 0, true
+	return conn, ok
 }
+
+// maySkipLogin reports whether a kept connection is preferred to a new one, and until when it may answer.
+func (s *SlowConns[C]) maySkipLogin(ctx context.Context) (_ bool, until time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case hooks.IsResting(ctx) && s.reuses < maxRestingReuses:
+		return true, s.keptAt.Add(restingPatience)
+	case s.isTimingOut() && time.Since(s.loginAt) < timedOutLoginInterval:
+		return true, s.timedOutAt.Add(nextTimeoutWithin)
+	}
+	return false, time.Time{}
+}
+
+func (s *SlowConns[C]) isTimingOut() bool { return time.Since(s.timedOutAt) < nextTimeoutWithin }
 
 // pauseAfter returns how long to wait for a kept connection after a login has failed. Most errors may
 // come from a fail-over, in which the next login must not be delayed.
@@ -194,26 +224,31 @@ func pauseAfter(err error) time.Duration {
 	if servererr.CauseOf(err) == servererr.Full {
 		return fullPause
 	}
-	return 10 * time.Millisecond
+	return handOverTime
 }
 
 // await returns a kept connection that answers within d.
 func (s *SlowConns[C]) await(ctx context.Context, d time.Duration) (conn C, ok bool) {
-	if d > 0 {
-		select {
-		case conn, ok = <-s.answered:
-		case <-time.After(d):
-		case <-ctx.Done():
-		}
+	select {
+	case conn, ok = <-s.answered:
+	case <-time.After(d):
+	case <-ctx.Done():
 	}
 	return conn, ok
 }
 
-// IsEmpty reports whether no connection is kept.
-func (s *SlowConns[C]) IsEmpty() bool {
+func (s *SlowConns[C]) hasKept() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.kept) == 0
+	return len(s.kept) > 0
+}
+
+// IsServerSlow reports whether a connection is kept, or the server has just timed a request out. Only
+// Connect should log in then.
+func (s *SlowConns[C]) IsServerSlow() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.kept) > 0 || s.isTimingOut()
 }
 
 // Drop ends the requests of the kept connections, which are then closed.

@@ -3,6 +3,7 @@ package redial_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"highlander/internal/base/retry"
 	"highlander/internal/connect/redial"
 	"highlander/internal/connect/servererr"
+	"highlander/internal/hooks"
 )
 
 var (
@@ -51,7 +53,7 @@ func TestSlowConnectionIsKeptUntilANewOneHasLoggedIn(t *testing.T) {
 		{"the server stalls", outcome{after: 4500 * ms}, outcome{after: never}, "old", 1500 * ms, false},
 		{"the server is full", outcome{after: 3900 * ms}, outcome{err: errFull}, "old", 900 * ms, false},
 		{"the server stays full and slow", outcome{after: never}, outcome{err: errFull}, "", time.Second, false},
-		{"a fail-over is under way", outcome{after: never}, outcome{err: errDown}, "", 10 * ms, false},
+		{"a fail-over is under way", outcome{after: never}, outcome{err: errDown}, "", 20 * ms, false},
 		{"a former primary answers", outcome{after: 3001 * ms}, outcome{after: 200 * ms}, "new", 200 * ms, true},
 		{"the request fails", outcome{3500 * ms, errDown}, outcome{after: 2 * time.Second}, "new", 2 * time.Second, true},
 	} {
@@ -77,22 +79,51 @@ func TestSlowConnectionIsKeptUntilANewOneHasLoggedIn(t *testing.T) {
 	}
 }
 
+func withRole(t *testing.T, role hooks.Role) context.Context {
+	return hooks.WithRole(t.Context(), func() hooks.Role { return role })
+}
+
 // The logins must not stop altogether: a former primary may stay locked.
-func TestLockedServerGetsALoginEveryTwelveSeconds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		slow := redial.NewSlowConns(func(string) {})
-		defer slow.Close()
-		logins := 0
-		for range 15 {
-			if isKept, err := slow.Call(t.Context(), "old", outcome{2 * time.Second, errLocked}.request); !isKept || !errors.Is(err, errLocked) {
-				t.Fatalf("Call returns %v, %v", isKept, err)
+func TestLockedServerGetsFewLogins(t *testing.T) {
+	for role, want := range map[hooks.Role][]int{hooks.Holding: {2, 18, 34, 50, 66}, hooks.Resting: {62}} {
+		synctest.Test(t, func(t *testing.T) {
+			slow := redial.NewSlowConns(func(string) {})
+			defer slow.Close()
+			var seconds []int
+			for start := time.Now(); time.Since(start) < 70*time.Second; {
+				if isKept, err := slow.Call(t.Context(), "old", outcome{2 * time.Second, errLocked}.request); !isKept || !errors.Is(err, errLocked) {
+					t.Fatalf("Call returns %v, %v", isKept, err)
+				}
+				if conn, _ := slow.Connect(withRole(t, role), outcome{}.login); conn == "new" {
+					seconds = append(seconds, int(time.Since(start).Seconds()))
+				}
 			}
-			if conn, _ := slow.Connect(t.Context(), outcome{}.login); conn == "new" {
-				logins++
+			if !slices.Equal(seconds, want) {
+				t.Errorf("role %d logs in after %v s, want %v", role, seconds, want)
 			}
-		}
-		if logins != 3 {
-			t.Errorf("%d logins in 30 s, want 3", logins)
-		}
-	})
+		})
+	}
+}
+
+func TestRestingNodeLogsInOnlyIfItsConnectionStaysSilentOrFails(t *testing.T) {
+	for _, test := range []struct {
+		ping     outcome
+		wantTime time.Duration
+		wantNew  bool
+	}{
+		{outcome{after: 2 * time.Second}, 2 * time.Second, false},
+		{outcome{after: time.Hour}, 3 * time.Second, true},
+		{outcome{time.Second, errDown}, time.Second, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			slow := redial.NewSlowConns(func(string) {})
+			defer slow.Close()
+			slow.Keep("old", test.ping.request)
+			start := time.Now()
+			got, err := slow.Connect(withRole(t, hooks.Resting), outcome{}.login)
+			if took := time.Since(start); err != nil || (got == "new") != test.wantNew || took.Round(100*time.Millisecond) != test.wantTime {
+				t.Errorf("%+v: Connect returns %q, %v after %v", test, got, err, took)
+			}
+		})
+	}
 }

@@ -19,7 +19,7 @@ func OfferSpare[C any](ctx context.Context, ttl time.Duration, slow *redial.Slow
 	offered, done := make(chan C), make(chan struct{})
 	timer := time.AfterFunc(min(ttl/32, time.Second), func() {
 		defer close(done)
-		if hooks.IsStandby(ctx) || !slow.IsEmpty() {
+		if hooks.IsStandby(ctx) || slow.IsServerSlow() {
 			return
 		}
 		conn, err := acquire(ctx)
