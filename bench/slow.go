@@ -183,12 +183,16 @@ func (t *slowTrial) overload() (_ string, err error) {
 		loadWindow, sum(t.takeLogins()), 100*after, 100*before, 100*quota, t.describeReturn(end)), err
 }
 
-// full stalls a server that accepts no new connection.
+// full stalls a server that accepts no new connection. The proxies do that, because freezing its
+// processes can take seconds on a busy machine.
 func (t *slowTrial) full() (string, error) {
-	if err := errors.Join(t.server.fill(), t.hang(4500*ms)); err != nil {
+	if err := t.server.fill(); err != nil {
 		return "", err
 	}
-	t.sleep(20 * time.Second)
+	for _, proxy := range t.proxies {
+		proxy.Stall(4500 * ms)
+	}
+	t.sleep(25 * time.Second)
 	return t.describeStops() + "; " + t.describeLogins(), nil
 }
 
