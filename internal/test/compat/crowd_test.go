@@ -166,7 +166,7 @@ func (c *crowd) awaitHealthyStatus(reader *release, nodes int) {
 // checkSessionsOutlastARest waits until each session has renewed a whole rest later, and fails if any expires.
 func (c *crowd) checkSessionsOutlastARest() {
 	c.t.Helper()
-	before, _ := c.sessions()
+	before := c.awaitOneSessionPerNode()
 	eventually(c.t, "all sessions renew", func() error {
 		live, _ := c.sessions()
 		for _, earlier := range before {
@@ -180,6 +180,19 @@ func (c *crowd) checkSessionsOutlastARest() {
 		}
 		return nil
 	})
+}
+
+// awaitOneSessionPerNode returns the live sessions. After a slow start, a node may have abandoned its first
+// session, which must expire first. All nodes must still be running.
+func (c *crowd) awaitOneSessionPerNode() (live []storedSession) {
+	c.t.Helper()
+	eventually(c.t, "one session for each node", func() error {
+		if live, _ = c.sessions(); len(live) != len(c.nodes) {
+			return fmt.Errorf("%d nodes have these sessions: %v", len(c.nodes), live)
+		}
+		return nil
+	})
+	return live
 }
 
 // awaitLongRest waits until all nodes of the crowd's release rest, apart from the holder and the heir, and one
