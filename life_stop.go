@@ -188,7 +188,8 @@ func (l *life) demote() {
 func (l *life) release() error { return l.releaseWithin(hooks.ReleaseTimeout(l.held.lease)) }
 
 func (l *life) releaseWithin(timeout time.Duration) error {
-	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(l.ctx), timeout, fmt.Errorf("no answer within %v", timeout.Round(time.Millisecond)))
+	silence := fmt.Errorf("no answer within %v: %w", timeout.Round(time.Millisecond), context.DeadlineExceeded)
+	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(l.ctx), timeout, silence)
 	defer cancel()
 	return l.held.lease.Release(ctx)
 }
