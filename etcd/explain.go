@@ -14,6 +14,7 @@ import (
 
 	"highlander/internal/connect/driver"
 	"highlander/internal/connect/redial"
+	"highlander/internal/connect/servererr"
 )
 
 // explain adds to an error how an administrator can fix it.
@@ -32,6 +33,8 @@ func (s *etcdStore) explain(ctx context.Context, err error) error {
 		return fmt.Errorf("%w: check the user and the password", err)
 	case errors.Is(err, rpctypes.ErrNoSpace):
 		return fmt.Errorf("%w: compact and defragment etcd, run etcdctl alarm disarm, and set --auto-compaction-retention", err)
+	case isOverload(err):
+		return servererr.Mark(redial.Unreachable(err), servererr.Slow)
 	case isAnswer && answer.Code() == codes.Unavailable: // such as during an election
 		return redial.Unreachable(err)
 	case ctx.Err() != nil, status.Code(err) == codes.DeadlineExceeded:
@@ -57,6 +60,12 @@ func serverError(err error) error {
 	return err
 }
 
+// isOverload reports whether etcd says that it is too slow. Its other time-outs blame a lost leader.
+func isOverload(err error) bool {
+	err = serverError(err)
+	return errors.Is(err, rpctypes.ErrTimeout) || errors.Is(err, rpctypes.ErrTimeoutWaitAppliedIndex) || errors.Is(err, rpctypes.ErrTooManyRequests)
+}
+
 // isDown reports whether a probe has failed because no connection was accepted or answered.
 func isDown(err error) bool {
 	return status.Code(err) == codes.DeadlineExceeded || strings.Contains(err.Error(), "Error while dialing")
@@ -75,8 +84,12 @@ func (s *etcdStore) tlsAdvice(message string) string {
 	switch {
 	case says("Error while dialing"): // before TLS, as when a proxy resets the connection
 		return ""
+	case says("use of closed network connection", "timeout", "timed out"): // this side has given up
+		return ""
 	case says("unknown authority"):
 		return ": set ca-file to the certificate of its CA"
+	case s.members.current.Load() != nil && !says("tls: "): // these settings have worked, so the server may be full
+		return ""
 	case says("does not look like a TLS handshake"), says("handshake failed") && says("EOF", "connection reset"):
 		return ": if it does not use TLS, write etcd:// without https://, ca-file and cert-file"
 	case says("remote error: tls:"), closed && usesTLS:

@@ -13,10 +13,14 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 
 	"highlander/internal/base/retry"
 	"highlander/internal/connect/smallfile"
 )
+
+// loginTimeout limits a login that is lost on a working connection, as in a proxy.
+const loginTimeout = 20 * time.Second
 
 // login authenticates the requests of a client. It replaces the authentication of clientv3,
 // which waits for a server in New, reads the password only once, and sends its expired token
@@ -29,6 +33,13 @@ type login struct {
 	token   string // "" before the first login, and while etcd asks for none
 	refused refusal
 	backoff retry.Backoff // between logins with a refused password, each of which costs etcd a bcrypt
+	pending map[*grpc.ClientConn]*pendingLogin
+}
+
+// pendingLogin is a login that is under way.
+type pendingLogin struct {
+	done chan struct{}
+	err  error // set before done is closed
 }
 
 // refusal is a login that etcd has refused.
@@ -51,6 +62,7 @@ func loginOptions(user, passwordFile string, log *slog.Logger) ([]grpc.DialOptio
 		return nil, err
 	}
 	l := &login{user: user, passwordFile: passwordFile, backoff: retry.Backoff{First: time.Second, Max: 10 * time.Second}}
+	l.pending = map[*grpc.ClientConn]*pendingLogin{}
 	return []grpc.DialOption{grpc.WithChainUnaryInterceptor(l.invoke), grpc.WithChainStreamInterceptor(l.openStream)}, nil
 }
 
@@ -82,7 +94,7 @@ func (l *login) invoke(ctx context.Context, method string, req, reply any, conn 
 			return err
 		}
 	}
-	if err := l.logIn(ctx, conn); err != nil {
+	if err := l.awaitLogin(ctx, conn); err != nil {
 		return err
 	}
 	return send(withToken(ctx, l.currentToken()), method, req, reply, conn, opts...)
@@ -127,6 +139,34 @@ func withToken(ctx context.Context, token string) context.Context {
 		return ctx
 	}
 	return metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, token)
+}
+
+// awaitLogin waits for the login that is under way on conn, or starts one. The login outlasts the
+// request, because etcd computes its bcrypt anyway, and a repeated login would only queue behind it.
+func (l *login) awaitLogin(ctx context.Context, conn *grpc.ClientConn) error {
+	l.mu.Lock()
+	p := l.pending[conn]
+	if p == nil {
+		p = &pendingLogin{done: make(chan struct{})}
+		l.pending[conn] = p
+		go func() { // it also ends when conn is closed
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), loginTimeout)
+			defer cancel()
+			p.err = l.logIn(ctx, conn)
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			delete(l.pending, conn)
+			close(p.done)
+		}()
+	}
+	l.mu.Unlock()
+
+	select {
+	case <-p.done:
+		return p.err
+	case <-ctx.Done():
+		return status.FromContextError(ctx.Err()).Err()
+	}
 }
 
 // logIn gets a new token. It reads the password each time, so that a new password needs no

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -33,6 +34,9 @@ type front struct {
 	hangs  atomic.Bool
 	logins atomic.Int64
 	trap   atomic.Pointer[atomic.Bool] // if it is true, the next write clears it and makes the front hang
+
+	listener   net.Listener
+	loginDelay atomic.Int64 // a time.Duration
 }
 
 // startFront starts a front that passes each request on to a real member, after a delay.
@@ -52,6 +56,7 @@ func startFront(t *testing.T, member string, delay time.Duration) *front {
 			f.hangs.Store(true)
 		case strings.HasSuffix(r.URL.Path, "/Authenticate"):
 			f.logins.Add(1)
+			time.Sleep(time.Duration(f.loginDelay.Load()))
 		}
 		wait := delay
 		if f.hangs.Load() {
@@ -66,7 +71,7 @@ func startFront(t *testing.T, member string, delay time.Duration) *front {
 	server.Config.Protocols = &h2c
 	server.Start()
 	t.Cleanup(server.Close)
-	f.addr = server.Listener.Addr().String()
+	f.listener, f.addr = server.Listener, server.Listener.Addr().String()
 	return f
 }
 

@@ -36,7 +36,8 @@ const (
 //
 // Logins always use the client's connections. Set DialKeepAliveTime and DialKeepAliveTimeout, so
 // that the client leaves a dead member. With a user on etcd 3.4, use [Open], because clientv3
-// cannot renew an expired login there.
+// cannot renew an expired login there. [Open] also suits a small etcd better, because clientv3 logs in
+// for each new watch, which delays the recovery from an overload.
 func New(client *clientv3.Client, prefix string, opts ...store.Option) (*store.Cluster, error) {
 	if client == nil || client.ActiveConnection() == nil {
 		return nil, errors.New("the client is nil, or clientv3.New has not made it")

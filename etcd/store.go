@@ -57,7 +57,7 @@ func newStore(d dialer, prefix string, log *slog.Logger) *etcdStore {
 	prefix = cmp.Or(strings.TrimRight(prefix, "/"), DefaultPrefix) + "/"
 	log = async.Logger(cmp.Or(log, slog.Default()))
 	return &etcdStore{
-		members:       &members{dialer: d, probeKey: prefix, log: log, connecting: make(chan struct{}, 1)},
+		members:       newMembers(d, prefix, log),
 		prefix:        prefix,
 		log:           log,
 		checkInterval: time.Hour,
@@ -125,6 +125,7 @@ func (s *etcdStore) withSwaps(txn clientv3.Txn, records []store.Record) clientv3
 
 // Watch implements store.Store. It ends with its connection. If it fails, or is cancelled before it
 // has read the records, it ends the connection, so that the next Watch tries another member.
+// A connection that is only slow stays open until another one works.
 func (s *etcdStore) Watch(ctx context.Context, tell func(store.Changes)) error {
 	c, err := s.members.connect(ctx)
 	if err != nil {
@@ -141,8 +142,11 @@ func (s *etcdStore) Watch(ctx context.Context, tell func(store.Changes)) error {
 		return nil
 	case ctx.Err() == nil && c.hasEnded():
 		return nil // if no other member works, the next Watch reports it
-	case ctx.Err() == nil, !hasRead:
-		c.end()
+	case isOverload(err): // supervise has found no better member, and a handshake would add to the load
+	case ctx.Err() == nil:
+		c.end(nil)
+	case !hasRead:
+		c.end(errSetAside)
 	}
 	return s.explain(ctx, err)
 }
