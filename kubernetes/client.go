@@ -1,12 +1,8 @@
 package kubernetes
 
 import (
-	"context"
-	"errors"
 	"net"
 	"net/http"
-	"net/http/httptrace"
-	"time"
 
 	coordination "k8s.io/api/coordination/v1"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -17,17 +13,8 @@ import (
 	"k8s.io/client-go/gentype"
 	"k8s.io/client-go/rest"
 
-	"highlander/internal/connect/httpproxy"
 	"highlander/internal/connect/redial"
 )
-
-const (
-	// A list that has no connection after redialAfter starts another dial, up to maxDials.
-	redialAfter = 300 * time.Millisecond
-	maxDials    = 30
-)
-
-var errNoConnection = redial.Unreachable(errors.New("connecting to the API server timed out: check its address, and that no firewall or NetworkPolicy blocks it"))
 
 // dial returns a client with connections of its own, which are made when they are needed.
 func dial(config *kubeconfig) (rest.Interface, *transport, error) {
@@ -36,7 +23,7 @@ func dial(config *kubeconfig) (rest.Interface, *transport, error) {
 		return nil, nil, err
 	}
 	// Not redial.Dial: list repeats the dials, as it also has to for a client of the program.
-	connections, err := newTransport(access, config.reload, (&net.Dialer{Timeout: redial.Limit}).DialContext)
+	connections, err := newTransport(access, config.reload, (&net.Dialer{Timeout: redial.Limit}).DialContext, keepSilent)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -80,36 +67,3 @@ func (c promptClient) Get() *rest.Request    { return c.Interface.Get().Throttle
 func (c promptClient) Post() *rest.Request   { return c.Interface.Post().Throttle(nil) }
 func (c promptClient) Put() *rest.Request    { return c.Interface.Put().Throttle(nil) }
 func (c promptClient) Delete() *rest.Request { return c.Interface.Delete().Throttle(nil) }
-
-// list lists the objects that match a selector. A dial that began during an outage may hang long
-// after it, so list does not wait for one dial alone. net/http keeps dialing for a cancelled
-// request, and gives the first connection that succeeds to the request that waits then.
-func (s *kubernetesStore) list(ctx context.Context, selector string) (all *coordination.LeaseList, err error) {
-	for range maxDials {
-		if all, err = s.listIfConnected(ctx, selector); !errors.Is(err, errNoConnection) {
-			break
-		}
-	}
-	return all, err
-}
-
-// listIfConnected returns errNoConnection if it has waited redialAfter for a connection.
-func (s *kubernetesStore) listIfConnected(ctx context.Context, selector string) (*coordination.LeaseList, error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	giveUp := time.AfterFunc(redialAfter, func() { cancel(errNoConnection) })
-	giveUp.Stop() // until the request asks for a connection
-	defer giveUp.Stop()
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GetConn: func(string) { giveUp.Reset(redialAfter) },
-		GotConn: func(httptrace.GotConnInfo) { giveUp.Stop() },
-	})
-	all, err := s.leases.List(ctx, meta.ListOptions{LabelSelector: selector})
-	if err != nil && ctx.Err() != nil {
-		if proxied, ok := errors.AsType[*httpproxy.Error](err); ok && errors.Is(proxied, context.Cause(ctx)) {
-			return nil, proxied
-		}
-		return nil, context.Cause(ctx)
-	}
-	return all, err
-}

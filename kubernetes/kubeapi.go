@@ -41,7 +41,7 @@ func loadServer() (server kubeapi.Server, err error) {
 	if server.URL, _, err = rest.DefaultServerUrlFor(access); err != nil {
 		return server, err
 	}
-	connections, err := newTransport(access, config.reload, redial.Dial)
+	connections, err := newTransport(access, config.reload, redial.Dial, pingTimeout)
 	server.Client = &http.Client{Transport: connections}
 	return server, err
 }

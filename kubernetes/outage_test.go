@@ -105,7 +105,7 @@ func TestAWatchDoesNotWaitForAHungDial(t *testing.T) {
 	}
 }
 
-func TestAServerThatAcceptsNoConnectionIsNamed(t *testing.T) {
+func TestAnUnansweredHandshakeDoesNotBlameAFirewall(t *testing.T) {
 	suite.NeedCI(t)
 	t.Parallel()
 	r := newRoute(t, "")
@@ -114,8 +114,8 @@ func TestAServerThatAcceptsNoConnectionIsNamed(t *testing.T) {
 	must(t, servers.WriteKubeconfig(kubeconfig, r.addr, "token", "x"))
 	s := openStore(t, servers.KubernetesURL("x", kubeconfig))
 	defer func() { _ = s.Close() }()
-	if err := s.Watch(t.Context(), func(store.Changes) {}); err == nil || !strings.Contains(err.Error(), "no firewall or NetworkPolicy blocks it") {
-		t.Errorf("error %v, want one that names a firewall", err)
+	if err := s.Watch(t.Context(), func(store.Changes) {}); err == nil || !strings.Contains(err.Error(), "the TLS handshake with the API server timed out") {
+		t.Errorf("error %v, want one that names the handshake", err)
 	}
 }
 

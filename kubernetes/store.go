@@ -27,6 +27,7 @@ import (
 
 	"highlander/internal/connect/driver"
 	"highlander/internal/connect/httpproxy"
+	"highlander/internal/connect/servererr"
 	"highlander/kubernetes/internal/apiproxy"
 	"highlander/store"
 )
@@ -40,6 +41,7 @@ type kubernetesStore struct {
 	transport *transport       // nil if the client is the program's
 	route     *httpproxy.Route // of the program's client; a transport names the proxy itself
 
+	handshakes      handshakes
 	seen            seenMetadata
 	updateForbidden atomic.Bool // the server has refused the last update
 	tokenFloor      atomic.Uint64
@@ -123,18 +125,29 @@ func (s *kubernetesStore) checkOwner(ctx context.Context, name string) error {
 // client earlier, which is no error.
 func (s *kubernetesStore) Watch(ctx context.Context, tell func(store.Changes)) error {
 	ctx = withoutLog(ctx)
-	if s.transport != nil {
-		s.transport.retire() // the server of the last Watch may hang, and yet answer pings
-	}
-	selector := s.layout.selector()
-	all, err := s.list(ctx, selector)
+	all, err := s.reconnectAndList(ctx, meta.ListOptions{LabelSelector: s.layout.selector()})
 	if apierrors.IsNotFound(err) { // a missing namespace gives an empty list
 		return fmt.Errorf("the server has no Lease API (coordination.k8s.io/v1); it must be the API server of Kubernetes 1.14 or later: %w", err)
 	}
 	if err != nil {
 		return s.explain(err)
 	}
-	changes, err := s.leases.Watch(ctx, meta.ListOptions{LabelSelector: selector, ResourceVersion: all.ResourceVersion})
+
+	watching := ctx
+	if s.transport != nil {
+		var stop context.CancelFunc
+		watching, stop = s.transport.whileAnswering(ctx)
+		defer stop()
+	}
+	if err := s.watch(watching, all, tell); watching.Err() == nil {
+		return err
+	}
+	return context.Cause(ctx) // nil after a silence: if that lasts, the next Watch reports it
+}
+
+// watch tells of a list, and of the changes since.
+func (s *kubernetesStore) watch(ctx context.Context, all *coordination.LeaseList, tell func(store.Changes)) error {
+	changes, err := s.leases.Watch(ctx, meta.ListOptions{LabelSelector: s.layout.selector(), ResourceVersion: all.ResourceVersion})
 	if err != nil {
 		return s.explain(err)
 	}
@@ -162,7 +175,7 @@ func (s *kubernetesStore) Watch(ctx context.Context, tell func(store.Changes)) e
 			tell(store.Changes{Records: []store.Record{r}})
 		}
 	}
-	return context.Cause(ctx)
+	return nil
 }
 
 // Close implements store.Store.
@@ -173,10 +186,14 @@ func (s *kubernetesStore) Close() error {
 	return nil
 }
 
-// explain adds the remedy to an error of a proxy, of authentication or of authorization.
+// explain adds the remedy to an error of a proxy, of authentication or of authorization, and marks
+// the errors of an overloaded server.
 func (s *kubernetesStore) explain(err error) error {
 	err = apiproxy.Explain(s.route, err)
 	switch {
+	case apierrors.IsTooManyRequests(err), apierrors.IsTimeout(err), apierrors.IsServerTimeout(err),
+		apierrors.IsInternalError(err) && strings.Contains(err.Error(), "etcdserver: request timed out"):
+		return servererr.Mark(err, servererr.Slow)
 	case apierrors.IsUnauthorized(err):
 		return fmt.Errorf("the API server does not accept the credentials, which may have expired: %w", err)
 	case apierrors.IsForbidden(err) && strings.Contains(err.Error(), `resource "leases"`): // not a quota or an admission policy
