@@ -143,7 +143,9 @@ func blocked(fault func(*slowTrial, time.Duration) error) func(*slowTrial) (stri
 		}
 		end := time.Now()
 		t.sleep(15 * time.Second)
-		return t.describeLogins() + "; " + t.describeReturn(end), nil
+		logins := t.describeLogins()
+		t.awaitChild()
+		return logins + "; " + t.describeReturn(end), nil
 	}
 }
 

@@ -79,8 +79,8 @@ func (t *slowTrial) startNodes(size int) error {
 		if err := t.addNode(); err != nil {
 			return err
 		}
-		for len(t.children.holders()) == 0 && t.ctx.Err() == nil {
-			t.sleep(100 * ms)
+		if !t.awaitChild() {
+			return errors.Join(errors.New("the child has not started"), context.Cause(t.ctx))
 		}
 		t.sleep(outageStagger / time.Duration(size))
 	}
@@ -90,6 +90,16 @@ func (t *slowTrial) startNodes(size int) error {
 		return errors.New("the child was stopped before the fault")
 	}
 	return context.Cause(t.ctx)
+}
+
+// awaitChild reports whether the child runs within calmLimit.
+func (t *slowTrial) awaitChild() bool {
+	for begin := time.Now(); len(t.children.holders()) == 0; t.sleep(100 * ms) {
+		if t.ctx.Err() != nil || time.Since(begin) > calmLimit {
+			return false
+		}
+	}
+	return true
 }
 
 func (t *slowTrial) addNode() error {
