@@ -5,12 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 )
@@ -32,11 +31,14 @@ type location struct {
 }
 
 // dialHost returns a client for questions to a host. It is closed by hangUp, and when ctx is done,
-// which interrupts a request.
-func (l *locator) dialHost(ctx context.Context, host string, login credentials) (client *redis.Client, hangUp func()) {
+// which interrupts a request. Its timeouts are doubled for each earlier timeout, up to twice.
+func (l *locator) dialHost(ctx context.Context, host string, login credentials, timeouts int) (client *redis.Client, hangUp func()) {
 	o := l.options(host, login)
 	o.DB, o.MinIdleConns = 0, 0 // a Sentinel has no databases
-	client = redis.NewClient(o)
+	for _, limit := range []*time.Duration{&o.DialTimeout, &o.ReadTimeout} {
+		*limit = max(*limit, *limit<<min(timeouts, 2)) // negative values have special meanings
+	}
+	client = newClient(o)
 	stop := context.AfterFunc(ctx, func() { _ = client.Close() })
 	return client, func() {
 		stop()
@@ -55,25 +57,17 @@ func (l *locator) ask(ctx context.Context, host string) (location, error) {
 		}
 	}
 
-	usesTLS, answered := l.tls != nil, at.mode != ""
-	closed := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
-	switch {
-	case err == nil:
-		return at, nil
-	case answered:
-	case closed && usesTLS:
-		// A server that rejects a client certificate often resets the connection before its alert is read.
-		return at, fmt.Errorf("%s has closed the connection: %w (if it requires a client certificate, set cert-file= and key-file= to one that it trusts)", host, err)
-	case closed:
-		return at, fmt.Errorf("%s has closed the connection: %w (if it requires TLS, use rediss://)", host, err)
-	case usesTLS && errors.Is(err, context.DeadlineExceeded):
-		return at, fmt.Errorf("%s does not answer: %w (if it does not use TLS, use redis://)", host, err)
+	if at.mode != "" {
+		l.hasLoggedIn.Store(true)
 	}
-	return at, fmt.Errorf("%s: %w", host, err)
+	if err != nil {
+		return at, l.explainLogin(host, err)
+	}
+	return at, nil
 }
 
 func (l *locator) askAs(ctx context.Context, host string, login credentials) (at location, err error) {
-	client, hangUp := l.dialHost(ctx, host, login)
+	client, hangUp := l.dialHost(ctx, host, login, l.timeouts)
 	defer hangUp()
 	at = location{primary: host, informant: host, login: login}
 	reported, err := modeOf(ctx, client)

@@ -3,6 +3,8 @@ package redis
 import (
 	"context"
 	"crypto/tls"
+	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -10,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"highlander/internal/connect/redial"
+	"highlander/internal/connect/relogin"
 	"highlander/internal/connect/smallfile"
 )
 
@@ -36,15 +39,68 @@ func (c *config) options(addr string, login credentials) *redis.Options {
 	return &o
 }
 
-// dial makes a connection, with the present content of the files for TLS.
-func (c *config) dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	if limit := c.client.DialTimeout; limit > 0 { // go-redis does not apply it to subscriptions
+// newClient returns a client that reports the refusal of a full server.
+func newClient(o *redis.Options) *redis.Client {
+	client := redis.NewClient(o)
+	client.AddHook(fullHook{})
+	return client
+}
+
+// fullHook makes the refusal of a full server end a login. go-redis takes any redis.Error after HELLO
+// for an old server, tries AUTH, and then reports only that the connection is closed.
+type fullHook struct{}
+
+func (fullHook) DialHook(next redis.DialHook) redis.DialHook { return next }
+
+func (fullHook) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return next
+}
+
+func (fullHook) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, cmd redis.Cmder) error {
+		err := next(ctx, cmd)
+		if isFull(err) {
+			return errors.New(err.Error())
+		}
+		return err
+	}
+}
+
+// dialReport is called when an address has accepted a connection, and again after the TLS handshake.
+type dialReport func(net.Conn, redial.Lookup)
+
+type dialReportKey struct{}
+
+func withDialReport(ctx context.Context, report dialReport) context.Context {
+	return context.WithValue(ctx, dialReportKey{}, report)
+}
+
+func reportDial(ctx context.Context, conn net.Conn, addr string) {
+	if report, ok := ctx.Value(dialReportKey{}).(dialReport); ok {
+		report(conn, relogin.LookupOf(addr))
+	}
+}
+
+var errHandshake = errors.New("TLS handshake")
+
+// dialPlain makes a connection without TLS.
+func (c *config) dialPlain(ctx context.Context, network, addr string) (net.Conn, error) {
+	if limit := c.client.DialTimeout; limit > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
 	}
+	conn, err := redial.Dial(ctx, network, addr)
+	if err == nil {
+		reportDial(ctx, conn, addr)
+	}
+	return conn, err
+}
+
+// dial makes a connection, with the present content of the files for TLS.
+func (c *config) dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	if c.tls == nil {
-		return redial.Dial(ctx, network, addr)
+		return c.dialPlain(ctx, network, addr)
 	}
 	settings, err := c.tls.Config()
 	if err != nil {
@@ -55,16 +111,25 @@ func (c *config) dial(ctx context.Context, network, addr string) (net.Conn, erro
 	if host, _, _ := net.SplitHostPort(addr); !isIP(host) || isIP(settings.ServerName) {
 		settings.ServerName = host
 	}
+	certificate := settings.GetClientCertificate
+	settings.GetClientCertificate = func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		c.wasAskedForCert.Store(true)
+		if certificate == nil {
+			return new(tls.Certificate), nil
+		}
+		return certificate(request)
+	}
 
-	conn, err := redial.Dial(ctx, network, addr)
+	conn, err := c.dialPlain(ctx, network, addr)
 	if err != nil {
 		return nil, err
 	}
 	secured := tls.Client(conn, settings)
 	if err := secured.HandshakeContext(ctx); err != nil {
 		_ = conn.Close() // the error of the handshake says more
-		return nil, err
+		return nil, fmt.Errorf("%w: %w", errHandshake, err)
 	}
+	reportDial(ctx, conn, addr)
 	return secured, nil
 }
 

@@ -3,13 +3,58 @@ package redis
 import (
 	"errors"
 	"fmt"
+	"io"
 	"strings"
+	"syscall"
+
+	"github.com/redis/go-redis/v9"
 
 	"highlander/internal/connect/driver"
+	"highlander/internal/connect/servererr"
 )
 
 // commands are those that a user must be allowed to call.
 const commands = "+eval +evalsha +hget +hset +hdel +hlen +hgetall +publish +subscribe +select"
+
+func isFull(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "ERR max number of clients")
+}
+
+func isClosed(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+}
+
+// markCause marks an error in which the server names the cause.
+func markCause(err error) error {
+	switch {
+	case isFull(err):
+		return servererr.Mark(err, servererr.Full)
+	case redis.HasErrorPrefix(err, "BUSY "): // another client's script has exceeded busy-reply-threshold
+		return servererr.Mark(err, servererr.Slow)
+	}
+	return err
+}
+
+// explainLogin doubts the settings for TLS only until a login has succeeded. With TLS, a full server
+// cannot send its refusal, and just closes the connection.
+func (c *config) explainLogin(host string, err error) error {
+	usesTLS, isProven, inHandshake := c.tls != nil, c.hasLoggedIn.Load(), errors.Is(err, errHandshake)
+	closed := func(hint string) error { return fmt.Errorf("%s has closed the connection: %w (%s)", host, err, hint) }
+	switch {
+	case inHandshake && isTimeout(err) && !isProven:
+		return fmt.Errorf("%s does not answer: %w (it may be overloaded; if it does not use TLS, use redis://)", host, err)
+	case !isClosed(err):
+		return fmt.Errorf("%s: %w", host, markCause(err))
+	case !usesTLS && !isProven:
+		return closed("if it requires TLS, use rediss://")
+	case c.wasAskedForCert.Load() && !isProven:
+		// A server that rejects a client certificate often resets the connection before its alert is read.
+		return closed("it has reached maxclients, or needs cert-file= and key-file= that it trusts")
+	case usesTLS && !inHandshake:
+		return servererr.Mark(closed("it has probably reached maxclients"), servererr.Full)
+	}
+	return closed("it may have reached maxclients, or be down behind a proxy")
+}
 
 // explain adds the remedy to an error that a wrong setting causes. It goes by the text, as
 // errors from scripts have no code of their own.
@@ -26,8 +71,11 @@ func (s *redisStore) explain(err error) error {
 		return false
 	}
 
+	err = markCause(err)
 	var remedy string
 	switch {
+	case isFull(err):
+		remedy = "close other connections, or raise maxclients"
 	case says("WRONGPASS", "NOAUTH"):
 		remedy = "check the user and the password, as in redis://USER:PASSWORD@HOST or redis://USER@HOST?password-file=FILE"
 	case says("NOPERM", "user executing the script", "ACL failure in script"):

@@ -27,13 +27,13 @@ const maxSearchInterval = 8 * time.Second
 type locator struct {
 	*config
 	log       *slog.Logger
-	silent    atomic.Pointer[redis.Client] // the last client whose server did not answer
-	sentinel  atomic.Bool                  // whether the hosts have turned out to be Sentinels
-	searching chan struct{}                // has room for one, and so locks the fields below
+	primary   atomic.Pointer[pool] // for last.primary; nil before the first search has succeeded
+	sentinel  atomic.Bool          // whether the hosts have turned out to be Sentinels
+	searching chan struct{}        // has room for one, and so locks the fields below
 
-	last    survey        // the result of the last search
-	primary *redis.Client // for last.primary; nil before the first search has succeeded
-	warning string        // the last one about the Sentinels; "" while they agree
+	last     survey // the result of the last search
+	timeouts int    // of searches, until the first one succeeds
+	warning  string // the last one about the Sentinels; "" while they agree
 }
 
 func newLocator(c *config, log *slog.Logger) *locator {
@@ -49,35 +49,43 @@ const (
 	thoroughSearch                   // it waits for a majority of the Sentinels, or for their timeouts
 )
 
-func (l *locator) connect(ctx context.Context) (redis.UniversalClient, error) {
-	_, client, err := l.locate(ctx, quickSearch)
-	if err != nil {
-		return nil, err
-	}
-	return client, nil
+func (l *locator) connect(ctx context.Context) (*pool, error) {
+	_, primary, err := l.locate(ctx, quickSearch)
+	return primary, err
 }
 
-func (l *locator) distrust(client redis.UniversalClient) {
-	if client, ok := client.(*redis.Client); ok {
-		l.silent.Store(client)
+func (l *locator) poolFor(primary *pool) *pool {
+	// Each idle connection to a server that has vanished would cost a timeout.
+	if primary.silent.Load() || primary.life.Err() != nil {
+		return l.newPool(primary.addr)
+	}
+	return primary
+}
+
+func (l *locator) adopt(p *pool) {
+	if old := l.primary.Load(); old.addr == p.addr && l.primary.CompareAndSwap(old, p) {
+		l.release(old)
+	}
+}
+
+func (l *locator) release(p *pool) {
+	if p != nil && p != l.primary.Load() {
+		p.close()
 	}
 }
 
 func (l *locator) usesSentinel() bool { return l.sentinel.Load() }
 
-// locate returns where the primary is, and its client. A standalone server is searched again only
-// after it was silent.
-func (l *locator) locate(ctx context.Context, kind searchKind) (survey, *redis.Client, error) {
+// locate returns where the primary is, and its pool. A standalone server is searched only once.
+func (l *locator) locate(ctx context.Context, kind searchKind) (survey, *pool, error) {
 	select {
 	case l.searching <- struct{}{}:
 		defer func() { <-l.searching }()
 	case <-ctx.Done():
 		return survey{}, nil, context.Cause(ctx)
 	}
-	// Each idle connection to a server that has vanished would cost a timeout.
-	needsClient := l.primary == nil || (kind == quickSearch && l.silent.Load() == l.primary)
-	if !needsClient && (kind == noSearch || l.last.mode == standaloneMode) {
-		return l.last, l.primary, nil
+	if l.last.mode == standaloneMode || (l.last.mode != "" && kind == noSearch) {
+		return l.last, l.primary.Load(), nil
 	}
 
 	found, err := l.search(ctx, kind)
@@ -88,19 +96,21 @@ func (l *locator) locate(ctx context.Context, kind searchKind) (survey, *redis.C
 		return survey{}, nil, context.Cause(ctx)
 	}
 	if err != nil {
+		if l.last.mode == "" && isTimeout(err) {
+			l.timeouts++
+		}
 		return survey{}, nil, err
 	}
 
-	if needsClient || found.primary != l.last.primary {
-		_ = l.close() // requests to the old primary fail now
-		l.primary = redis.NewClient(l.options(found.primary, l.primaryLogin))
+	if found.primary != l.last.primary {
+		l.release(l.primary.Swap(l.newPool(found.primary))) // requests to the old primary fail now
 	}
-	l.last = found
+	l.last, l.timeouts = found, 0
 	l.sentinel.Store(found.mode == sentinelMode)
 	if found.mode == sentinelMode && (kind == thoroughSearch || found.hasMajority()) {
 		l.reportSentinels(found)
 	}
-	return found, l.primary, nil
+	return found, l.primary.Load(), nil
 }
 
 // shouldStay reports whether the present primary is better than the result of a search. Sentinels
@@ -111,7 +121,10 @@ func (l *locator) shouldStay(ctx context.Context, found survey) bool {
 		return false
 	}
 	hello := redis.NewMapStringInterfaceCmd(ctx, "hello")
-	client := l.primary
+	client := l.poolFor(l.primary.Load())
+	defer l.release(client)
+	ctx, cancel := context.WithTimeout(ctx, client.timeout)
+	defer cancel()
 	err := call(ctx, func() error { return client.Process(ctx, hello) })
 	return err == nil && hello.Val()["role"] == "master"
 }
@@ -140,17 +153,19 @@ func (l *locator) reportSentinels(s survey) {
 
 // awaitMove searches again after each failed write, and when a Sentinel changes its answer: the old
 // primary may go on accepting writes. A node of a Redis Cluster refuses them by itself.
-func (l *locator) awaitMove(ctx context.Context, client redis.UniversalClient, failed <-chan struct{}) error {
+func (l *locator) awaitMove(ctx context.Context, from *pool, failed <-chan struct{}) error {
 	backoff := retry.Backoff{First: sentinelPollInterval, Max: maxSearchInterval}
 	for kind := noSearch; ; kind = thoroughSearch {
-		at, current, err := l.locate(ctx, kind)
+		at, _, err := l.locate(ctx, kind)
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case err != nil:
 			retry.Sleep(ctx, sentinelPollInterval)
-		case current != client:
+		case at.primary != from.addr:
 			return fmt.Errorf("the primary has changed to %s", at.primary)
+		case at.mode == clusterMode && failed == nil:
+			retry.Sleep(ctx, timeout)
 		case at.mode != sentinelMode:
 			l.awaitHint(ctx, nil, failed, nil)
 		case at.hasMajority():
@@ -186,7 +201,7 @@ func (l *locator) awaitHint(ctx context.Context, votes []location, failed <-chan
 
 // pollSentinel returns when a Sentinel no longer gives the same answer, or when ctx is done.
 func (l *locator) pollSentinel(ctx context.Context, vote location) {
-	sentinel, hangUp := l.dialHost(ctx, vote.informant, vote.login)
+	sentinel, hangUp := l.dialHost(ctx, vote.informant, vote.login, 0)
 	defer hangUp()
 	for retry.Sleep(ctx, sentinelPollInterval) {
 		if primary, err := primaryByName(ctx, sentinel, vote.masterName); err != nil || primary != vote.primary {
@@ -195,9 +210,4 @@ func (l *locator) pollSentinel(ctx context.Context, vote location) {
 	}
 }
 
-func (l *locator) close() error {
-	if l.primary == nil {
-		return nil
-	}
-	return l.primary.Close()
-}
+func (l *locator) close() { l.release(l.primary.Swap(nil)) }

@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"highlander/internal/base/async"
+	"highlander/internal/connect/relogin"
 	"highlander/internal/connect/smallfile"
 	"highlander/store"
 )
@@ -29,6 +30,8 @@ const DefaultPrefix = "highlander"
 // A shared client has limits that [Open] avoids:
 //   - Renewals use the client's pool, so children are stopped if blocking commands such as BLPOP
 //     take all connections.
+//   - The client closes a connection after its ReadTimeout, and logs in again. If the server is full
+//     and stalls for that long, children are stopped until a connection is free.
 //   - Sentinel needs a client of NewFailoverClient, and a Redis Cluster needs a ClusterClient. A
 //     fail-over client trusts a single Sentinel, whereas Open follows the majority.
 //   - If the user may not run CLIENT, set DisableIdentity and disable MaintNotificationsConfig, or
@@ -45,7 +48,7 @@ func New(client redis.UniversalClient, prefix string, opts ...store.Option) (*st
 	if single, ok := client.(*redis.Client); ok {
 		db = single.Options().DB
 	}
-	return open(programClient{client}, prefix, db, withAsyncLogger(store.Options{}.With(opts...)))
+	return open(programClient{&pool{UniversalClient: client, timeout: readTimeout(client)}}, prefix, db, withAsyncLogger(store.Options{}.With(opts...)))
 }
 
 // Open returns the cluster of a URL, with a client of its own:
@@ -102,6 +105,7 @@ func open(from source, prefix string, db int, o store.Options) (*store.Cluster, 
 		log:         o.Logger,
 		writeFailed: make(chan struct{}, 1),
 	}
+	s.subscriptions = relogin.New(s.login, s.unsubscribe)
 	if db != 0 { // all databases of a server share their channels
 		s.channel += "/" + strconv.Itoa(db)
 	}

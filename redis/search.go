@@ -35,10 +35,16 @@ func (l *locator) search(ctx context.Context, kind searchKind) (survey, error) {
 	defer running.Wait()
 	defer stop()
 
+	// A silent primary of a Redis Cluster is not asked, because the subscription logs in there.
+	var leftOut string
+	if l.last.mode == clusterMode && l.primary.Load().silent.Load() {
+		leftOut = l.last.primary
+	}
+
 	var asked []string
 	ask := func(hosts []string) {
 		for _, host := range hosts {
-			if !slices.Contains(asked, host) {
+			if host != leftOut && !slices.Contains(asked, host) {
 				asked = append(asked, host)
 				running.Go(func() {
 					found, err := l.ask(asking, host)
@@ -72,10 +78,13 @@ func (l *locator) search(ctx context.Context, kind searchKind) (survey, error) {
 			defer grace.Stop()
 		}
 	}
-	if len(s.votes) == 0 {
-		return s, failure
+	switch {
+	case len(s.votes) > 0:
+		return s, nil
+	case leftOut != "":
+		return l.last, nil
 	}
-	return s, nil
+	return s, failure
 }
 
 // add counts a vote. A Sentinel that was reached both by its name and by its address has only one.

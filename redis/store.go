@@ -28,6 +28,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"highlander/internal/connect/redial"
+	"highlander/internal/connect/relogin"
 	"highlander/store"
 )
 
@@ -41,20 +42,26 @@ var errNewRun = errors.New("the server may have restarted or failed over, and Wa
 
 // source provides the client for the server that has the records.
 type source interface {
-	// connect returns the client. The source owns it.
-	connect(ctx context.Context) (redis.UniversalClient, error)
+	// connect returns the pool of the primary. The source owns it.
+	connect(ctx context.Context) (*pool, error)
 
-	// distrust notes that the server of client did not answer, so its connections may be dead.
-	distrust(client redis.UniversalClient)
+	// poolFor returns the pool for a new subscription: primary, or a new pool if its connections may be
+	// dead. adopt makes that the pool of the primary, and release closes it unless it is.
+	poolFor(primary *pool) *pool
+	adopt(*pool)
+	release(*pool)
 
-	// awaitMove returns an error when the records have moved away from the server of client, or
-	// when ctx is done. A value on failed is a hint that they may have moved.
-	awaitMove(ctx context.Context, client redis.UniversalClient, failed <-chan struct{}) error
+	// awaitMove returns an error when the records have moved away from the server of a pool, or
+	// when ctx is done. A value on failed is a hint that they may have moved. It is nil during a login.
+	awaitMove(ctx context.Context, from *pool, failed <-chan struct{}) error
+
+	// explainLogin adds the host and the likely cause to the error of a login.
+	explainLogin(host string, err error) error
 
 	// usesSentinel reports whether Sentinels choose the server. It is known once connect has succeeded.
 	usesSentinel() bool
 
-	close() error
+	close()
 }
 
 // redisStore keeps all records in one hash. The script that writes them publishes the changes.
@@ -62,6 +69,8 @@ type redisStore struct {
 	source  source
 	hash    string // the key of all records
 	channel string // of their changes
+
+	subscriptions *relogin.Conns[*subscription]
 
 	log         *slog.Logger
 	logNoRunID  sync.Once
@@ -74,11 +83,11 @@ type redisStore struct {
 
 // target is the server on which the latest Watch has begun. Swap writes only there.
 type target struct {
-	client   redis.UniversalClient
+	client   *pool
 	run      string // the server's run id, or "" if it cannot be read
 	endWatch context.CancelCauseFunc
 
-	// These matter only without a run id, and are guarded by redisStore.mu.
+	// These are guarded by redisStore.mu.
 	disconnected bool   // the subscription has broken or is being replaced
 	announcedRun string // the run id in other nodes' messages, which earlier releases expect in ours
 }
@@ -111,7 +120,12 @@ func (s *redisStore) Swap(ctx context.Context, records ...store.Record) error {
 	for _, r := range records {
 		args = append(args, r.Key, r.Revision, r.Value)
 	}
-	err = call(ctx, func() error { return swapScript.Run(ctx, to.client, []string{s.hash}, args...).Err() })
+	if to.endWatch != nil {
+		defer to.client.afterSilence(func() { to.endWatch(errSilent) })()
+	}
+	err = to.client.request(ctx, func(ctx context.Context) error {
+		return swapScript.Run(ctx, to.client, []string{s.hash}, args...).Err()
+	})
 
 	switch {
 	case redis.HasErrorPrefix(err, "NEWRUN"):
@@ -119,6 +133,8 @@ func (s *redisStore) Swap(ctx context.Context, records ...store.Record) error {
 		return errNewRun
 	case errors.Is(err, redis.ErrClosed) && to.endWatch != nil:
 		return redial.Unreachable(fmt.Errorf("the connection was given up, and Watch has not begun on a new one: %w", err))
+	case isTimeout(err) && to.client.isProgramClient():
+		to.client.silent.Store(true) // see writeTarget
 	case err != nil:
 		select {
 		case s.writeFailed <- struct{}{}:
@@ -139,36 +155,48 @@ func (s *redisStore) writeTarget(ctx context.Context) (to target, err error) {
 	if to.client == nil {
 		to.client, err = s.source.connect(ctx)
 	}
-	if to.disconnected && to.run == "" {
+	switch {
+	case !to.disconnected:
+	case to.run == "":
 		err = errNewRun
+	case to.client.isProgramClient() && to.client.silent.Load():
+		err = errSilent // each write would begin another login
 	}
 	return to, err
 }
 
 // Close implements store.Store.
-func (s *redisStore) Close() error { return s.source.close() }
+func (s *redisStore) Close() error {
+	s.subscriptions.Close()
+	s.source.close()
+	return nil
+}
 
 // programClient is a client that the program owns. It follows a fail-over by itself.
-type programClient struct{ client redis.UniversalClient }
+type programClient struct{ client *pool }
 
-func (p programClient) connect(ctx context.Context) (redis.UniversalClient, error) {
-	if cluster, ok := p.client.(*redis.ClusterClient); ok {
+func (p programClient) connect(ctx context.Context) (*pool, error) {
+	if cluster, ok := p.client.UniversalClient.(*redis.ClusterClient); ok {
 		cluster.ReloadState(ctx) // a subscription that fails does not trigger this
 	}
 	return p.client, nil
 }
 
-func (programClient) distrust(redis.UniversalClient) {}
+func (programClient) poolFor(primary *pool) *pool { return primary }
+func (programClient) adopt(*pool)                 {}
+func (programClient) release(*pool)               {}
 
-func (programClient) awaitMove(ctx context.Context, _ redis.UniversalClient, _ <-chan struct{}) error {
+func (programClient) explainLogin(_ string, err error) error { return markCause(err) }
+
+func (programClient) awaitMove(ctx context.Context, _ *pool, _ <-chan struct{}) error {
 	<-ctx.Done()
 	return context.Cause(ctx)
 }
 
 // usesSentinel recognizes a client of NewFailoverClient by the placeholder in its address.
 func (p programClient) usesSentinel() bool {
-	single, ok := p.client.(*redis.Client)
+	single, ok := p.client.UniversalClient.(*redis.Client)
 	return ok && single.Options().Addr == "FailoverClient"
 }
 
-func (programClient) close() error { return nil }
+func (programClient) close() {}

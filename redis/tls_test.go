@@ -79,8 +79,8 @@ func TestTLS(t *testing.T) {
 	}
 }
 
-func TestResetAfterTheHandshakeGetsTheAdviceAboutClientCertificates(t *testing.T) {
+func TestClientCertificateIsNotAdvisedUnlessTheServerRequestsOne(t *testing.T) {
 	t.Parallel()
 	addr, ca := servers.ResetAfterHandshake(t, "")
-	checkErrors(t, map[string]string{"rediss://" + addr + "?ca-file=" + ca: "cert-file= and key-file="})
+	checkErrors(t, map[string]string{"rediss://" + addr + "?ca-file=" + ca: "(it has probably reached maxclients)"})
 }

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -29,7 +30,7 @@ const (
 	clusterMode    mode = "cluster"
 )
 
-// config is what a URL says.
+// config is what a URL says, and what its servers have shown of these settings.
 type config struct {
 	hosts        []string    // as HOST:PORT, or the path of a socket
 	hostLogin    credentials // for the hosts
@@ -40,6 +41,9 @@ type config struct {
 	client       redis.Options        // without the credentials and the files
 	prefix       string
 	store        store.Options
+
+	hasLoggedIn     atomic.Bool
+	wasAskedForCert atomic.Bool
 }
 
 var (

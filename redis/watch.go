@@ -5,7 +5,6 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"slices"
 	"strconv"
@@ -30,7 +29,7 @@ var errMissed = errors.New("changes were missed, or records were changed by hand
 // quietInterval is how long a subscription may be quiet before the server is asked for a sign of life.
 const quietInterval = 2 * time.Second
 
-var errSilent = fmt.Errorf("the server does not answer on the subscription: %w", os.ErrDeadlineExceeded)
+var errSilent = fmt.Errorf("the server does not answer: %w", os.ErrDeadlineExceeded)
 
 // Watch implements store.Store.
 func (s *redisStore) Watch(ctx context.Context, tell func(store.Changes)) error {
@@ -38,50 +37,54 @@ func (s *redisStore) Watch(ctx context.Context, tell func(store.Changes)) error 
 		return context.Cause(ctx)
 	}
 	s.markDisconnected()
-	client, err := s.source.connect(ctx)
+	sub, err := s.subscriptions.Connect(ctx)
 	if err != nil {
 		return s.explain(err)
+	}
+	s.source.adopt(sub.pool)
+	select {
+	case <-s.writeFailed: // an old failure would cause a needless search
+	default:
 	}
 
 	watching, end := context.WithCancelCause(ctx)
 	var following sync.WaitGroup
-	following.Go(func() { end(s.source.awaitMove(watching, client, s.writeFailed)) })
-	hasRead := false
-	end(s.watch(watching, &target{client: client, endWatch: end}, func(changes store.Changes) {
-		hasRead = true
+	following.Go(func() { end(s.source.awaitMove(watching, sub.pool, s.writeFailed)) })
+	reports := 0
+	end(s.watch(watching, sub, &target{client: sub.pool, endWatch: end}, func(changes store.Changes) {
+		reports++
 		tell(changes)
 	}))
 	following.Wait()
 
-	failure, isNetwork := errors.AsType[net.Error](context.Cause(watching))
-	if (isNetwork && failure.Timeout()) || (ctx.Err() != nil && !hasRead) {
-		s.source.distrust(client)
+	err = context.Cause(watching)
+	isReplaced := ctx.Err() != nil
+	if isTimeout(err) || (isReplaced && reports == 0) {
+		sub.pool.silent.Store(true)
 	}
-	if ctx.Err() == nil {
+	if !isReplaced {
 		s.markDisconnected()
 	}
-	return s.explain(context.Cause(watching))
+	// Without a run id, only the lack of messages shows that the writes go to another server.
+	isOnOldServer := errors.Is(err, errNewRun) || (sub.run == "" && isReplaced && reports == 1)
+	if isOnOldServer || sub.life.Err() != nil {
+		s.unsubscribe(sub)
+	} else {
+		s.keep(sub)
+	}
+	return s.explain(err)
 }
 
-func (s *redisStore) watch(ctx context.Context, on *target, tell func(store.Changes)) error {
-	messages := on.client.Subscribe(ctx)
-	defer func() { go func() { _ = messages.Close() }() }() // Close waits for a call that hangs
-	if err := call(ctx, func() error {
-		if err := messages.Subscribe(ctx, s.channel); err != nil {
-			return err
-		}
-		_, err := messages.Receive(ctx) // the server confirms the subscription
-		return err
-	}); err != nil {
-		return err
-	}
-
+func (s *redisStore) watch(ctx context.Context, sub *subscription, on *target, tell func(store.Changes)) error {
 	now, err := s.read(ctx, on.client)
 	if err != nil {
 		return err
 	}
+	if sub.run != "" && sub.run != now.run {
+		return errNewRun
+	}
 	s.warnOfUnfencedPrimary(now)
-	on.run = now.run
+	on.run, sub.run = now.run, now.run
 	forgot, err := s.retarget(ctx, on)
 	if err != nil {
 		return err
@@ -89,7 +92,7 @@ func (s *redisStore) watch(ctx context.Context, on *target, tell func(store.Chan
 	tell(store.Changes{All: true, Forgot: forgot, Records: now.records})
 
 	for {
-		received, err := s.receive(ctx, messages, readTimeout(on.client))
+		received, err := sub.receive(ctx)
 		if err != nil {
 			return err
 		}
@@ -120,27 +123,6 @@ func (s *redisStore) warnOfUnfencedPrimary(now snapshot) {
 		s.logUnfenced.Do(func() {
 			s.log.Warn("the Redis primary accepts writes without a replica, so a netsplit can run a child twice; set min-replicas-to-write and min-replicas-max-lag on the primary and its replicas")
 		})
-	}
-}
-
-// receive returns the next message, or errSilent if the connection is dead. On a quiet connection
-// it repeats the subscription, which the server confirms. PING would take another right.
-func (s *redisStore) receive(ctx context.Context, messages *redis.PubSub, limit time.Duration) (*redis.Message, error) {
-	for {
-		limited, cancel := context.WithTimeoutCause(ctx, quietInterval+limit, errSilent)
-		ask := time.AfterFunc(quietInterval, func() {
-			_ = messages.Subscribe(limited, s.channel) // an error also ends Receive
-		})
-		var received any
-		err := call(limited, func() (err error) { received, err = messages.Receive(ctx); return err })
-		ask.Stop()
-		cancel()
-		if err != nil {
-			return nil, err
-		}
-		if m, ok := received.(*redis.Message); ok {
-			return m, nil
-		}
 	}
 }
 
@@ -191,9 +173,17 @@ type snapshot struct {
 	writesAlone bool // the server is known to accept writes without a replica
 }
 
-func (s *redisStore) read(ctx context.Context, client redis.UniversalClient) (now snapshot, err error) {
+func (s *redisStore) read(ctx context.Context, client *pool) (now snapshot, err error) {
+	if !client.isProgramClient() { // which has its own timeouts
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, client.timeout, errSilent)
+		defer cancel()
+	}
 	var answer []any
-	if err := call(ctx, func() (err error) { answer, err = readScript.Run(ctx, client, []string{s.hash}).Slice(); return err }); err != nil {
+	if err := client.request(ctx, func(ctx context.Context) (err error) {
+		answer, err = readScript.Run(ctx, client, []string{s.hash}).Slice()
+		return err
+	}); err != nil {
 		return now, err
 	}
 	if len(answer) != 3 {
@@ -216,7 +206,7 @@ func (s *redisStore) read(ctx context.Context, client redis.UniversalClient) (no
 
 // advance returns the records that have changed with a message. A message from before the
 // read changes nothing.
-func (s *redisStore) advance(ctx context.Context, client redis.UniversalClient, now *snapshot, m message) ([]store.Record, error) {
+func (s *redisStore) advance(ctx context.Context, client *pool, now *snapshot, m message) ([]store.Record, error) {
 	switch {
 	case m.run != now.run && m.run != "" && now.run != "":
 		return nil, errNewRun

@@ -1,0 +1,98 @@
+package redis
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+const (
+	// keepTime is how long a connection to the primary may stay unanswered before go-redis closes it.
+	keepTime = time.Minute
+
+	// maxRequests limits the requests of a pool, because each one that hangs makes the next one log in.
+	// The second lets a renewal pass a dead connection.
+	maxRequests = 2
+)
+
+// pool is a client for the primary.
+type pool struct {
+	redis.UniversalClient
+	timeout time.Duration // after which the server counts as silent
+	answers atomic.Int64  // counts the requests that have succeeded
+	silent  atomic.Bool   // the server has not answered in time since the last of them
+
+	// These are zero for a client of the program.
+	addr  string
+	turns chan struct{}   // has room for maxRequests
+	life  context.Context // ends with close
+	close func()
+}
+
+// newPool returns a client whose handshakes and requests outlast the timeouts of the URL.
+func (c *config) newPool(addr string) *pool {
+	life, end := context.WithCancel(context.Background())
+	o := c.options(addr, c.primaryLogin)
+	p := &pool{timeout: max(timeout, o.ReadTimeout), addr: addr, life: life, turns: make(chan struct{}, maxRequests)}
+	o.DialTimeout, o.ReadTimeout = max(keepTime, o.DialTimeout), max(keepTime, o.ReadTimeout)
+	o.Dialer = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, keepTime)
+		defer cancel()
+		defer context.AfterFunc(life, cancel)()
+		return c.dial(ctx, network, addr)
+	}
+	p.UniversalClient = newClient(o)
+	p.close = func() {
+		end()
+		_ = p.Close() // it may be closed already
+	}
+	return p
+}
+
+func (p *pool) isProgramClient() bool { return p.addr == "" }
+
+// request is call for a request that needs a connection of the pool.
+func (p *pool) request(ctx context.Context, do func(context.Context) error) error {
+	return call(ctx, func() error {
+		sending := ctx
+		if p.turns != nil {
+			select {
+			case p.turns <- struct{}{}:
+				defer func() { <-p.turns }()
+				sending = p.life // a handshake would outlast ctx, and so the turn must too
+			case <-ctx.Done():
+				return context.Cause(ctx)
+			}
+		}
+		err := do(sending)
+		if err == nil {
+			p.answers.Add(1)
+			p.silent.Store(false)
+		}
+		return err
+	})
+}
+
+// ping sends a request that takes no further right.
+func (p *pool) ping(ctx context.Context, hash string) error {
+	return p.request(ctx, func(ctx context.Context) error { return p.HLen(ctx, hash).Err() })
+}
+
+// afterSilence calls f if no request succeeds within the timeout, unless stop is called first.
+func (p *pool) afterSilence(f func()) (stop func() bool) {
+	before := p.answers.Load()
+	return time.AfterFunc(p.timeout, func() {
+		if p.answers.Load() == before {
+			f()
+		}
+	}).Stop
+}
+
+func isTimeout(err error) bool {
+	failure, isNetwork := errors.AsType[net.Error](err)
+	return isNetwork && failure.Timeout()
+}
