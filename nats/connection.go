@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -44,23 +45,78 @@ type connection struct {
 	watched atomic.Bool
 }
 
-// connect returns the connection, and makes one if there is none or it has broken.
-func (s *natsStore) connect(ctx context.Context) (*connection, error) {
+// activeConn is a connection from when connect chooses it until it breaks or is set aside as slow.
+type activeConn struct {
+	*connection
+	active   context.Context
+	setAside func() // keeps the connection open while a new one logs in
+}
+
+// connect returns the connection, and makes one if there is none that is active.
+func (s *natsStore) connect(ctx context.Context) (*activeConn, error) {
 	select {
 	case s.connecting <- struct{}{}:
 		defer func() { <-s.connecting }()
 	case <-ctx.Done():
 		return nil, fmt.Errorf("there is no connection to NATS yet: %w", context.Cause(ctx))
 	}
-	if s.conn != nil && !s.conn.IsClosed() {
+	if s.conn != nil && !s.conn.IsClosed() && s.conn.active.Err() == nil {
 		return s.conn, nil
 	}
+	c, err := s.conns.Connect(ctx)
+	if err != nil {
+		if progress := s.dialer.progress.Load(); progress != nil && ctx.Err() != nil {
+			err = *progress
+		}
+		return nil, err
+	}
+
+	active, end := context.WithCancel(s.life)
+	s.conn = &activeConn{c, active, sync.OnceFunc(func() {
+		s.conns.Keep(c, func(ctx context.Context) error { return s.probe(ctx, c) })
+		end()
+	})}
+	s.pinging.Go(s.conn.ping)
+	return s.conn, nil
+}
+
+// ping sets the connection aside when the server does not answer. Package nats would close it.
+func (c *activeConn) ping() {
+	defer c.setAside()
+	for retry.Sleep(c.active, pingInterval) {
+		if c.FlushTimeout(maxSilence) != nil {
+			return
+		}
+	}
+}
+
+// probe waits until a slow connection can serve a Watch again.
+func (s *natsStore) probe(ctx context.Context, c *connection) error {
+	ctx, cancel := context.WithTimeout(ctx, keepTime)
+	defer cancel()
+	for {
+		if err := c.FlushWithContext(ctx); err != nil {
+			return err
+		}
+		messages, err := request(ctx, c, func(ctx context.Context) (*consumer, error) { return s.consume(ctx, c) }, (*consumer).stop)
+		if err == nil {
+			messages.stop()
+		}
+		if !errors.Is(err, errNoAnswer) {
+			return err
+		}
+	}
+}
+
+// login makes a connection, and opens the bucket.
+func (s *natsStore) login(ctx context.Context) (*connection, error) {
 	conn, err := s.dialer.dial(ctx)
 	if err != nil {
 		return nil, err
 	}
 	c := &connection{Conn: conn, version: conn.ConnectedServerVersion()}
 	c.watched.Store(s.told.Load() == 0)
+	s.dialer.progress.Store(&errNoAnswer)
 	if err = c.open(ctx, s.bucket); err == nil {
 		err = s.checkBucket(c)
 	}
@@ -69,7 +125,6 @@ func (s *natsStore) connect(ctx context.Context) (*connection, error) {
 		c.Close()
 		return nil, err
 	}
-	s.conn = c
 	return c, nil
 }
 

@@ -12,11 +12,23 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
 
 	"highlander/internal/connect/redial"
+	"highlander/internal/connect/relogin"
+)
+
+// Another attempt begins beside one that has stalled. A proxy may accept a connection that it never
+// serves, so that includes logins: a few of them while a child may still be running, and then seldom.
+const (
+	dialPatience      = 750 * time.Millisecond
+	loginPatience     = 2750 * time.Millisecond
+	earlyLogins       = 3
+	lateLoginPatience = 16 * time.Second
 )
 
 // dialer connects to one of the configured servers, or of those that they have advertised.
@@ -25,6 +37,9 @@ type dialer struct {
 	options nats.Options
 	files   credentialFiles
 
+	progress atomic.Pointer[error] // for a caller that cannot wait for the end of a login
+
+	mu         sync.Mutex // held during dial
 	last       *nats.Conn // the previous connection; nil at first
 	lastURL    *url.URL   // of last, with the credentials
 	tlsName    string     // the host name that was last verified, if any
@@ -32,13 +47,24 @@ type dialer struct {
 }
 
 func (d *dialer) dial(ctx context.Context) (*nats.Conn, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	servers := d.servers()
-	ctx, cancel := context.WithTimeout(ctx, redial.Limit)
+	hosts := make([]string, len(servers))
+	for i, server := range servers {
+		hosts[i] = hostOf(server)
+	}
+	slices.Sort(hosts)
+	noAnswer := fmt.Errorf("no answer from %s: %w", strings.Join(hosts, ", "), context.DeadlineExceeded)
+	d.progress.Store(&noAnswer)
+
+	ctx, cancel := context.WithTimeout(ctx, keepTime)
 	defer cancel()
 	conn, errs := redial.Race[*nats.Conn]{
 		Hosts:    len(servers),
 		Interval: redial.Stagger(len(servers)),
 		Try:      func(ctx context.Context, i int) (*nats.Conn, error) { return d.try(ctx, servers[i]) },
+		MayRetry: func(server redial.Host) bool { return server.Running == 0 },
 		Discard:  (*nats.Conn).Close,
 	}.Run(ctx)
 
@@ -47,13 +73,8 @@ func (d *dialer) dial(ctx context.Context) (*nats.Conn, error) {
 		if i := slices.IndexFunc(errs, func(err error) bool { return !isDown(err) }); i >= 0 {
 			return nil, explainDial(errs[i])
 		}
-		hosts := make([]string, len(servers))
-		for i, server := range servers {
-			hosts[i] = hostOf(server)
-		}
-		slices.Sort(hosts)
 		if errors.Is(errors.Join(errs...), context.DeadlineExceeded) {
-			return nil, fmt.Errorf("no answer from %s: %w", strings.Join(hosts, ", "), context.DeadlineExceeded)
+			return nil, noAnswer
 		}
 		return nil, redial.Unreachable(fmt.Errorf("%w: refused by %s", nats.ErrNoServers, strings.Join(hosts, ", ")))
 	}
@@ -77,7 +98,15 @@ func (d *dialer) try(ctx context.Context, server string) (*nats.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return connectTo(ctx, o)
+	var running sync.WaitGroup
+	defer running.Wait()
+	conn, err := redial.Login(ctx, &running, func(ctx context.Context, progress *redial.Progress) (*nats.Conn, error) {
+		return connectTo(ctx, o, progress)
+	}, (*nats.Conn).Close)
+	if err != nil && ctx.Err() == nil && !isDown(err) {
+		d.progress.Store(new(explainDial(err)))
+	}
+	return conn, err
 }
 
 // isDown reports whether an attempt has failed because no connection was accepted or answered.
@@ -164,9 +193,11 @@ func hostOf(server string) string {
 
 // attempt is the network connection of one call of Connect, which takes no context.
 type attempt struct {
-	ctx   context.Context
-	limit time.Duration
-	keep  func() bool // keeps the connection open when ctx ends; false if it is too late
+	ctx      context.Context
+	limit    time.Duration
+	progress *redial.Progress
+	lookup   redial.Lookup
+	keep     func() bool // keeps the connection open when ctx ends; false if it is too late
 }
 
 // Dial implements nats.CustomDialer.
@@ -174,16 +205,23 @@ func (a *attempt) Dial(network, address string) (net.Conn, error) {
 	conn, err := (&net.Dialer{Timeout: a.limit}).DialContext(a.ctx, network, address)
 	if err == nil {
 		a.keep = context.AfterFunc(a.ctx, func() { _ = conn.Close() })
+		patience := loginPatience
+		if a.progress.Attempt >= earlyLogins {
+			patience = lateLoginPatience
+		}
+		a.progress.Connected(conn.RemoteAddr().String(), a.lookup, patience)
 	}
 	return conn, err
 }
 
 // connectTo connects, unless ctx is done before. It does not wait for a lookup of the name, or for
 // a dialer of the program, which cannot be interrupted.
-func connectTo(ctx context.Context, o nats.Options) (*nats.Conn, error) {
+func connectTo(ctx context.Context, o nats.Options, progress *redial.Progress) (*nats.Conn, error) {
+	progress.Waiting(dialPatience)
 	a := &attempt{ctx: ctx, limit: cmp.Or(o.Timeout, nats.DefaultTimeout), keep: func() bool { return true }}
 	if o.CustomDialer == nil && o.Dialer == nil && o.AllowMultipathTCP == nil {
-		o.CustomDialer = a
+		a.progress, a.lookup = progress, relogin.LookupOf(hostOf(o.Url))
+		o.CustomDialer, o.Timeout = a, keepTime
 	}
 	var conn *nats.Conn
 	connected := make(chan error)

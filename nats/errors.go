@@ -1,6 +1,7 @@
 package nats
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 
 	"highlander/internal/connect/driver"
 	"highlander/internal/connect/redial"
+	"highlander/internal/connect/servererr"
 )
 
 var errNoAnswer = redial.Unreachable(errors.New("JetStream does not answer; its servers may be electing a leader, be out of disk space, or be down"))
@@ -19,8 +21,19 @@ var errNoAnswer = redial.Unreachable(errors.New("JetStream does not answer; its 
 // explainDial adds the remedy to the error of a connection attempt that a wrong setting causes.
 func explainDial(err error) error {
 	closed := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	text := strings.ToLower(err.Error())
+
+	// A full server sends its greeting and an error in plain text, and closes the connection. The client
+	// often fails before it has read that error, in its first write or in the TLS handshake.
+	header, _ := errors.AsType[tls.RecordHeaderError](err)
+	afterGreeting := (errors.Is(err, nats.ErrTLS) || strings.HasPrefix(text, "write ")) && !strings.Contains(text, "after tls handshake")
+
 	var remedy string
-	switch text := strings.ToLower(err.Error()); {
+	switch {
+	case strings.Contains(text, "connections exceeded"):
+		err, remedy = servererr.Mark(err, servererr.Full), "close other connections, or raise max_connections"
+	case closed && afterGreeting, string(header.RecordHeader[:]) == "-ERR ":
+		err, remedy = servererr.Mark(err, servererr.Full), "the server has probably reached max_connections"
 	case errors.Is(err, nats.ErrAuthorization):
 		remedy = "check USER:PASSWORD@ in the URL, password-file= or creds-file="
 	case strings.Contains(text, "signed by unknown authority"):

@@ -2,6 +2,7 @@ package nats
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"log/slog"
 	"regexp"
@@ -15,6 +16,7 @@ import (
 	"highlander/internal/base/async"
 	"highlander/internal/connect/clusterurl"
 	"highlander/internal/connect/redial"
+	"highlander/internal/connect/relogin"
 	"highlander/internal/connect/smallfile"
 	"highlander/store"
 )
@@ -30,12 +32,13 @@ const DefaultTTL = 18 * time.Second
 // New returns a cluster that connects with these options, such as
 // nats.GetDefaultOptions() with a Url. It does not use a connection of the program, as
 // package nats does not tell enough about one that breaks. Nothing is connected to
-// before the first call.
+// before the first call. Timeout limits only the dial. With a Dialer or CustomDialer it also limits the
+// login, which is then repeated every second while it is unanswered.
 //
 // The bucket has the leases; other buckets are other clusters. Its name is DefaultBucket if
 // empty. If there is no such bucket, it is made as described, with a history of 1.
 func New(client nats.Options, bucket jetstream.KeyValueConfig, opts ...store.Option) (*store.Cluster, error) {
-	return open(dialer{options: client}, bucket, store.Options{}.With(opts...))
+	return open(&dialer{options: client}, bucket, store.Options{}.With(opts...))
 }
 
 // Open returns the cluster of a URL:
@@ -57,7 +60,7 @@ func Open(url string, opts ...store.Option) (*store.Cluster, error) {
 	}
 
 	client, bucket, o := nats.GetDefaultOptions(), jetstream.KeyValueConfig{}, store.Options{}
-	client.Timeout = redial.Limit // for the dial, and again for the login
+	client.Timeout = redial.Limit // for the dial
 	var files smallfile.TLS
 	var credentials credentialFiles
 	u, hosts, err := clusterurl.ParseHosts(scheme+"://USER:PASSWORD@HOST:PORT,HOST:PORT/BUCKET", url, "4222",
@@ -96,12 +99,12 @@ func Open(url string, opts ...store.Option) (*store.Cluster, error) {
 	for _, u.Host = range hosts {
 		client.Servers = append(client.Servers, u.String())
 	}
-	return open(dialer{options: client, files: credentials}, bucket, o)
+	return open(&dialer{options: client, files: credentials}, bucket, o)
 }
 
 var bucketName = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,100}$`)
 
-func open(d dialer, bucket jetstream.KeyValueConfig, o store.Options) (*store.Cluster, error) {
+func open(d *dialer, bucket jetstream.KeyValueConfig, o store.Options) (*store.Cluster, error) {
 	bucket.Bucket = cmp.Or(bucket.Bucket, DefaultBucket)
 	if !bucketName.MatchString(bucket.Bucket) {
 		return nil, fmt.Errorf("bucket %q: 1 to 100 letters, digits, '-' and '_' are allowed", bucket.Bucket)
@@ -109,18 +112,21 @@ func open(d dialer, bucket jetstream.KeyValueConfig, o store.Options) (*store.Cl
 	bucket.History, bucket.TTL, bucket.LimitMarkerTTL = 1, 0, markerTTL
 	client := &d.options
 	client.AllowReconnect, client.RetryOnFailedConnect = false, false // see connection
-	client.PingInterval, client.MaxPingsOut = pingInterval, 2
-	if client.AsyncErrorCB == nil { // the default writes to stderr
+	client.PingInterval, client.MaxPingsOut = keepTime, 2             // see activeConn.ping
+	if client.AsyncErrorCB == nil {                                   // the default writes to stderr
 		client.AsyncErrorCB = func(*nats.Conn, *nats.Subscription, error) {}
 	}
 
 	o.TTL = cmp.Or(o.TTL, DefaultTTL)
 	o.Logger = async.Logger(cmp.Or(o.Logger, slog.Default())) // shared with the cluster, which flushes it
-	return store.New(&natsStore{
+	s := &natsStore{
 		bucket:     bucket,
 		ttl:        o.TTL,
 		log:        o.Logger,
 		connecting: make(chan struct{}, 1),
 		dialer:     d,
-	}, o)
+	}
+	s.life, s.end = context.WithCancel(context.Background())
+	s.conns = relogin.New(s.login, (*connection).Close)
+	return store.New(s, o)
 }

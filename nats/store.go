@@ -25,6 +25,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"highlander/internal/base/retry"
+	"highlander/internal/connect/relogin"
 	"highlander/store"
 )
 
@@ -32,9 +33,11 @@ const (
 	// markerTTL is how long the bucket keeps the mark of a deleted record.
 	markerTTL = time.Hour
 
-	// pingInterval is how often a connection is pinged. It ends after three pings
-	// without an answer.
+	// pingInterval is how often a connection is pinged. It is slow after maxSilence without an answer.
 	pingInterval = time.Second
+
+	// keepTime is how long a slow connection or a login may stay unanswered before it is closed.
+	keepTime = time.Minute
 )
 
 // operation is the header of a message that deletes a record.
@@ -55,9 +58,14 @@ type natsStore struct {
 	log      *slog.Logger
 	warnOnce sync.Once
 
-	connecting chan struct{} // has room for one, and so locks dialer and conn
-	dialer     dialer
-	conn       *connection // nil if there is none
+	dialer     *dialer
+	conns      *relogin.Conns[*connection]
+	connecting chan struct{} // has room for one, and so locks conn
+	conn       *activeConn   // nil before the first login
+
+	life    context.Context // until Close
+	end     context.CancelFunc
+	pinging sync.WaitGroup
 
 	told atomic.Uint64 // the number of the last message that a Watch has told of
 }
@@ -78,7 +86,7 @@ func (s *natsStore) Swap(ctx context.Context, records ...store.Record) error {
 		if n == 0 && r.Revision != "" {
 			write = s.writeUrgently
 		}
-		writing.Go(func() { errs[n] = write(ctx, c, r) })
+		writing.Go(func() { errs[n] = write(ctx, c.connection, r) })
 	}
 	writing.Wait()
 
@@ -137,5 +145,8 @@ func (s *natsStore) Close() error {
 	if s.conn != nil {
 		s.conn.Close()
 	}
+	s.end()
+	s.pinging.Wait()
+	s.conns.Close()
 	return nil
 }

@@ -31,14 +31,17 @@ var (
 )
 
 // Watch implements store.Store. After an error it closes the connection, and the next call
-// makes a new one, unless only the consumer was lost.
+// makes a new one, unless only the consumer was lost. A slow connection stays open until then.
 func (s *natsStore) Watch(ctx context.Context, tell func(store.Changes)) error {
 	c, err := s.connect(ctx)
 	if err != nil {
 		return err
 	}
 	began, hasRead := time.Now(), false
-	err = s.watch(ctx, c, func(changes store.Changes) {
+	watching, stop := context.WithCancel(ctx)
+	defer stop()
+	defer context.AfterFunc(c.active, stop)()
+	err = s.watch(watching, c.connection, func(changes store.Changes) {
 		hasRead = true
 		tell(changes)
 	})
@@ -47,11 +50,14 @@ func (s *natsStore) Watch(ctx context.Context, tell func(store.Changes)) error {
 	case ctx.Err() != nil:
 		// A server may answer pings while its JetStream hangs, or while it is cut off from the others.
 		if !hasRead && time.Since(began) > requestInterval {
-			c.Close()
+			c.setAside()
 		}
 		return context.Cause(ctx)
 	case err == nil, errors.Is(err, errSilent):
 		return err // the connection may be fine, and the next consumer on another server
+	case watching.Err() != nil, errors.Is(err, errNoAnswer):
+		c.setAside()
+		return c.explain(errNoAnswer)
 	}
 	err = c.explain(err)
 	c.Close()
