@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -49,6 +50,35 @@ func TestOnlyARenewalStartsBesideAnotherWrite(t *testing.T) {
 		time.Sleep(time.Until(due))
 		if _, most := s.measure(5 * time.Second); most > 2 {
 			b.Errorf("%d writes run at once", most)
+		}
+	})
+}
+
+// unevenStore takes one and 1.8 seconds in turn for a write.
+type unevenStore struct {
+	store.Store
+	writes, watches atomic.Int64
+}
+
+func (s *unevenStore) Swap(ctx context.Context, records ...store.Record) error {
+	time.Sleep(time.Second + time.Duration(s.writes.Add(1)%2)*800*time.Millisecond)
+	return s.Store.Swap(ctx, records...)
+}
+
+func (s *unevenStore) Watch(ctx context.Context, tell func(store.Changes)) error {
+	s.watches.Add(1)
+	return s.Store.Watch(ctx, tell)
+}
+
+func TestUnevenLatencyDoesNotRestartTheWatch(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		s := &unevenStore{Store: b.server.Open()}
+		b.acquire(b.nodeWith("holder", s), "id")
+		time.Sleep(10 * time.Second)
+		s.watches.Store(0)
+		time.Sleep(time.Minute)
+		if n := s.watches.Load(); n > 0 {
+			b.Errorf("the watch is restarted %d times in a minute", n)
 		}
 	})
 }

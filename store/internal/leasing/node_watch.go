@@ -6,7 +6,6 @@ func (n *Node) HandleChanges(changes Changes) {
 	if !n.watch.synced && n.now.Sub(n.watch.lastEventAt) >= idleWatchTimeout(n.config.TTL) {
 		n.recovery.noteFailure(n.now) // the first watch has extra time, so it may have outlasted an outage
 	}
-	n.watch.noteEvent(n.now, n.pace.firstWatchTimeout())
 
 	records := changes.Records
 	lostWrites := changes.Forgot
@@ -48,6 +47,7 @@ func (n *Node) HandleChanges(changes Changes) {
 		n.pace.noteNewServer()
 		n.pauseForRollCall()
 	}
+	n.watch.noteEvent(n.now, n.pace.watchTimeout())
 }
 
 // HandleWatchError tells the node that the watch has failed.

@@ -99,6 +99,10 @@ func (p *pace) swapTimeout() time.Duration {
 	return timeout
 }
 
+// watchTimeout is firstWatchTimeout plus the latency of a slow server. Renewals are then almost that far
+// apart, so one that takes a little longer would restart the watch, whose first read delays the next renewal.
+func (p *pace) watchTimeout() time.Duration { return min(p.firstWatchTimeout()+p.slowLatency(), p.ttl) }
+
 // firstWatchTimeout returns how long this node initially waits for the watch to confirm a renewal. If the
 // wait times out, the node restarts the watch and doubles the timeout. The timeout returns to this value when
 // the watch reports anything.
