@@ -151,7 +151,7 @@ func testBalancer(t *testing.T, group *servers.MySQLGroup) {
 	}
 
 	// On a busy machine a statement may time out, which costs the connection.
-	if text := log.String(); strings.Contains(text, "new leases are paused") && !strings.Contains(text, "deadline exceeded") && !strings.Contains(text, "does not answer") {
+	if text := log.String(); strings.Contains(text, "new leases are paused") && !strings.Contains(text, "timed out") && !strings.Contains(text, "does not answer") {
 		t.Errorf("the log is:\n%.3000s", text)
 	}
 }

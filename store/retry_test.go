@@ -107,6 +107,11 @@ func TestServerThatKeepsRefusingIsAskedRarely(t *testing.T) {
 			return func() { s.setFault(nil) }
 		},
 		"logins": func(b *bubble, _ *meteredStore) func() { return b.server.Refuse(errors.New("wrong password")) },
+		"logins, for which the writes wait": func(b *bubble, s *meteredStore) func() {
+			s.setFault(func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
+			end := b.server.Refuse(errors.New("wrong password"))
+			return func() { s.setFault(nil); end() }
+		},
 	}
 	for name, begin := range refusals {
 		t.Run(name, func(t *testing.T) {
