@@ -12,7 +12,6 @@ import (
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"highlander/internal/base/retry"
-	"highlander/internal/connect/handshake"
 	"highlander/internal/connect/httpproxy"
 	"highlander/internal/connect/redial"
 )
@@ -56,7 +55,7 @@ func (h *handshakes) trace() *httptrace.ClientTrace {
 
 func (h *handshakes) isUnderWay(ctx context.Context) bool {
 	began := h.unanswered.Load()
-	return began != nil && !handshake.MayRepeat(ctx, *began)
+	return began != nil && !redial.MayRepeat(ctx, *began)
 }
 
 // reconnectAndList lists on new connections, because the server of the last Watch may hang and yet answer
@@ -67,7 +66,7 @@ func (s *kubernetesStore) reconnectAndList(ctx context.Context, options meta.Lis
 		return s.list(ctx, options)
 	}
 	pools := s.transport.candidates(func(created time.Time) bool {
-		return handshake.MayRepeat(ctx, created) && !s.handshakes.isUnderWay(ctx)
+		return redial.MayRepeat(ctx, created) && !s.handshakes.isUnderWay(ctx)
 	})
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -3,7 +3,7 @@ package mysql_test
 import (
 	"testing"
 
-	"highlander/internal/test/netproxy"
+	"highlander/internal/test/slowserver"
 	"highlander/store"
 )
 
@@ -13,7 +13,7 @@ func TestNodeKeepsItsConnectionWhenAFullServerStalls(t *testing.T) {
 	user := "full_" + table
 	admin(t, server, "create user "+user+" with max_user_connections 10", "grant all on app.* to "+user)
 	must(t, openDB(t, user+"@tcp("+server.Addr+")/app").PingContext(t.Context())) // the application's connection
-	netproxy.TestFullServer(t, server.Addr,
+	slowserver.TestFullSQLServer(t, server.Addr,
 		func(addr string) *store.Cluster { return openNode(t, user+"@tcp("+addr+")/app?table="+table) },
 		func() { admin(t, server, "alter user "+user+" with max_user_connections 1") })
 }

@@ -19,16 +19,6 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"highlander/internal/connect/redial"
-	"highlander/internal/connect/relogin"
-)
-
-// Another attempt begins beside one that has stalled. A proxy may accept a connection that it never
-// serves, so that includes logins: a few of them while a child may still be running, and then seldom.
-const (
-	dialPatience      = 750 * time.Millisecond
-	loginPatience     = 2750 * time.Millisecond
-	earlyLogins       = 3
-	lateLoginPatience = 16 * time.Second
 )
 
 // dialer connects to one of the configured servers, or of those that they have advertised.
@@ -202,14 +192,11 @@ type attempt struct {
 
 // Dial implements nats.CustomDialer.
 func (a *attempt) Dial(network, address string) (net.Conn, error) {
+	a.progress.Dialing()
 	conn, err := (&net.Dialer{Timeout: a.limit}).DialContext(a.ctx, network, address)
 	if err == nil {
 		a.keep = context.AfterFunc(a.ctx, func() { _ = conn.Close() })
-		patience := loginPatience
-		if a.progress.Attempt >= earlyLogins {
-			patience = lateLoginPatience
-		}
-		a.progress.Connected(conn.RemoteAddr().String(), a.lookup, patience)
+		a.progress.Connected(conn.RemoteAddr().String(), a.lookup, redial.HandshakePatience)
 	}
 	return conn, err
 }
@@ -217,10 +204,10 @@ func (a *attempt) Dial(network, address string) (net.Conn, error) {
 // connectTo connects, unless ctx is done before. It does not wait for a lookup of the name, or for
 // a dialer of the program, which cannot be interrupted.
 func connectTo(ctx context.Context, o nats.Options, progress *redial.Progress) (*nats.Conn, error) {
-	progress.Waiting(dialPatience)
+	progress.Waiting(redial.HandshakePatience)
 	a := &attempt{ctx: ctx, limit: cmp.Or(o.Timeout, nats.DefaultTimeout), keep: func() bool { return true }}
 	if o.CustomDialer == nil && o.Dialer == nil && o.AllowMultipathTCP == nil {
-		a.progress, a.lookup = progress, relogin.LookupOf(hostOf(o.Url))
+		a.progress, a.lookup = progress, redial.LookupOf(hostOf(o.Url))
 		o.CustomDialer, o.Timeout = a, keepTime
 	}
 	var conn *nats.Conn

@@ -16,7 +16,6 @@ import (
 	"highlander/internal/base/async"
 	"highlander/internal/connect/clusterurl"
 	"highlander/internal/connect/redial"
-	"highlander/internal/connect/relogin"
 	"highlander/internal/connect/smallfile"
 	"highlander/store"
 )
@@ -33,7 +32,7 @@ const DefaultTTL = 18 * time.Second
 // nats.GetDefaultOptions() with a Url. It does not use a connection of the program, as
 // package nats does not tell enough about one that breaks. Nothing is connected to
 // before the first call. Timeout limits only the dial. With a Dialer or CustomDialer it also limits the
-// login, which is then repeated every second while it is unanswered.
+// login.
 //
 // The bucket has the leases; other buckets are other clusters. Its name is DefaultBucket if
 // empty. If there is no such bucket, it is made as described, with a history of 1.
@@ -127,6 +126,6 @@ func open(d *dialer, bucket jetstream.KeyValueConfig, o store.Options) (*store.C
 		dialer:     d,
 	}
 	s.life, s.end = context.WithCancel(context.Background())
-	s.conns = relogin.New(s.login, (*connection).Close)
+	s.conns = redial.NewReconnector(s.login, (*connection).Close)
 	return store.New(s, o)
 }

@@ -25,7 +25,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"highlander/internal/base/retry"
-	"highlander/internal/connect/relogin"
+	"highlander/internal/connect/redial"
 	"highlander/store"
 )
 
@@ -59,7 +59,7 @@ type natsStore struct {
 	warnOnce sync.Once
 
 	dialer     *dialer
-	conns      *relogin.Conns[*connection]
+	conns      *redial.Reconnector[*connection]
 	connecting chan struct{} // has room for one, and so locks conn
 	conn       *activeConn   // nil before the first login
 

@@ -11,7 +11,7 @@ import (
 // connections provides the connections on which a node reads and writes.
 type connections struct {
 	ttl    time.Duration
-	logins *loginQueue
+	logins *redial.Logins[conn]
 	slow   *redial.SlowConns[conn]
 	spare  *slot
 
@@ -20,7 +20,7 @@ type connections struct {
 }
 
 func newConnections(connect func(context.Context) (conn, error), ttl time.Duration) *connections {
-	return &connections{ttl: ttl, logins: newLoginQueue(connect), slow: redial.NewSlowConns(conn.close), spare: newSlot(spareIdleTime)}
+	return &connections{ttl: ttl, logins: redial.NewLogins(connect, conn.close), slow: redial.NewSlowConns(conn.close), spare: newSlot(spareIdleTime)}
 }
 
 // reconnect returns a new connection, or an earlier one if that answers first.
@@ -32,8 +32,7 @@ func (cs *connections) reconnect(ctx context.Context) (conn, error) {
 		if cs.isPoolFull != nil && cs.isPoolFull() {
 			cs.slow.Drop()
 		}
-		c, err := cs.logins.take(ctx)
-		return c, markCause(err)
+		return cs.logins.Take(ctx)
 	})
 }
 
@@ -44,7 +43,7 @@ func (cs *connections) keep(c conn) {
 
 // offerSpare is [sqlstore.OfferSpare]. Whoever receives the connection must call use with cs.spare.
 func (cs *connections) offerSpare(ctx context.Context) (_ <-chan conn, stop func()) {
-	acquire := func(ctx context.Context) (conn, error) { return cs.spare.acquire(ctx, cs.logins.take) }
+	acquire := func(ctx context.Context) (conn, error) { return cs.spare.acquire(ctx, cs.logins.Take) }
 	return sqlstore.OfferSpare(ctx, cs.ttl, cs.slow, acquire, cs.spare.release)
 }
 
@@ -72,7 +71,7 @@ func (cs *connections) use(ctx context.Context, from *slot, c conn, f func(conn)
 
 // close is called when no statement runs any more.
 func (cs *connections) close() {
-	cs.logins.close()
+	cs.logins.Close()
 	cs.spare.close()
 	cs.slow.Close()
 }

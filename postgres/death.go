@@ -79,7 +79,7 @@ func (s *postgresStore) openLifeConnection(ctx context.Context, watch conn) erro
 		}
 	}
 
-	opened, err := s.lifeLogins.take(ctx)
+	opened, err := s.lifeLogins.Take(ctx)
 	if err != nil {
 		return err
 	}
@@ -195,7 +195,7 @@ func (c *connector) connectToAwait(ctx context.Context) (conn, error) {
 // AwaitDeath implements store.DeathProver. A call that follows another one takes over its connection:
 // a node may have to ask about many crashed processes before it comes to the holder.
 func (s *postgresStore) AwaitDeath(ctx context.Context, process string) error {
-	c, err := s.awaiting.acquire(ctx, s.awaitLogins.take)
+	c, err := s.awaiting.acquire(ctx, s.awaitLogins.Take)
 	if err != nil {
 		return err
 	}

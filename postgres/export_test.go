@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"highlander/internal/connect/redial"
 	"highlander/store"
 )
 
@@ -46,11 +47,11 @@ func observeQueries(s store.Store, observe func(sql string, result []byte)) *sou
 	source := s.(*postgresStore).polling.source
 	source.main.closeIdle()
 	source.conns.spare.closeIdle()
-	connect := source.conns.logins.connect
-	source.conns.logins.connect = func(ctx context.Context) (conn, error) {
-		c, err := connect(ctx)
+	source.conns.logins.Close()
+	source.conns.logins = redial.NewLogins(func(ctx context.Context) (conn, error) {
+		c, err := s.(*postgresStore).connector.connect(ctx)
 		return observedConn{c, observe}, err
-	}
+	}, conn.close)
 	return source
 }
 

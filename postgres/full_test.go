@@ -6,8 +6,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"highlander/internal/test/netproxy"
 	"highlander/internal/test/servers"
+	"highlander/internal/test/slowserver"
 	"highlander/store"
 )
 
@@ -25,7 +25,7 @@ func TestNodeKeepsItsConnectionWhenAFullServerStalls(t *testing.T) {
 			t.Parallel()
 			user := fmt.Sprint("full_", schemas.Add(1))
 			adminExec(t, server, "create role "+user+" login password 'secret' in role app")
-			netproxy.TestFullServer(t, server.Addr,
+			slowserver.TestFullSQLServer(t, server.Addr,
 				func(addr string) *store.Cluster {
 					return open(t, "postgres://"+user+":secret@"+addr+"/app?sslmode=disable")
 				},
@@ -41,7 +41,7 @@ func TestNodeKeepsItsConnectionWhenAFullPoolerStalls(t *testing.T) {
 		return "postgres://app:" + servers.PostgresPassword + "@" + addr + "/" + database + "?sslmode=disable"
 	}
 	open := func(addr string) *store.Cluster { return openCluster(t, inSchema(url(addr, "app"), newSchema())) }
-	netproxy.TestFullServer(t, pooler.Addr, open, func() {
+	slowserver.TestFullSQLServer(t, pooler.Addr, open, func() {
 		console, err := pgx.Connect(t.Context(), url(pooler.Addr, "pgbouncer"))
 		must(t, err)
 		must(t, console.PgConn().Exec(t.Context(), "set max_client_conn = 0").Close())

@@ -33,6 +33,7 @@ type sqlPool struct {
 	db        *sql.DB
 	connector *sqlstore.Connector
 	ttl       time.Duration
+	exceeded  time.Duration // the timeout of the last login, if it has timed out
 
 	ctx     context.Context // ends all calls of the driver
 	cancel  context.CancelFunc
@@ -48,7 +49,6 @@ func newSQLPool(db *sql.DB, ttl time.Duration) *sqlPool {
 
 func (p *sqlPool) connections() *connections {
 	conns := newConnections(p.connect, p.ttl)
-	conns.logins.firstTimeout = func() time.Duration { return p.connector.FirstTimeout(p.ttl) }
 	conns.isPoolFull = func() bool { return sqlstore.IsFull(p.db) }
 	return conns
 }
@@ -75,7 +75,12 @@ func (p *sqlPool) call(ctx context.Context, grace time.Duration, f func(context.
 	}
 }
 
+// connect must not be called concurrently. Each call that times out gives the next more time.
 func (p *sqlPool) connect(ctx context.Context) (conn, error) {
+	timeout := min(max(p.connector.FirstTimeout(p.ttl), 2*p.exceeded), sqlstore.LoginTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
 	// The connection is handed over by a channel, as nobody may be waiting for it any more.
 	type result struct {
 		conn *sqlConn
@@ -95,8 +100,10 @@ func (p *sqlPool) connect(ctx context.Context) (conn, error) {
 
 	select {
 	case r := <-done:
-		return r.conn, r.err
+		p.exceeded = 0
+		return r.conn, markCause(r.err)
 	case <-ctx.Done():
+		p.exceeded = timeout
 		return nil, context.Cause(ctx)
 	}
 }

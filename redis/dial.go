@@ -12,7 +12,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"highlander/internal/connect/redial"
-	"highlander/internal/connect/relogin"
 	"highlander/internal/connect/smallfile"
 )
 
@@ -77,7 +76,7 @@ func withDialReport(ctx context.Context, report dialReport) context.Context {
 
 func reportDial(ctx context.Context, conn net.Conn, addr string) {
 	if report, ok := ctx.Value(dialReportKey{}).(dialReport); ok {
-		report(conn, relogin.LookupOf(addr))
+		report(conn, redial.LookupOf(addr))
 	}
 }
 

@@ -163,7 +163,7 @@ func (l *locator) awaitMove(ctx context.Context, from *pool, failed <-chan struc
 		case err != nil:
 			retry.Sleep(ctx, sentinelPollInterval)
 		case at.primary != from.addr:
-			return fmt.Errorf("the primary has changed to %s", at.primary)
+			return fmt.Errorf("%w to %s", errMoved, at.primary)
 		case at.mode == clusterMode && failed == nil:
 			retry.Sleep(ctx, timeout)
 		case at.mode != sentinelMode:

@@ -11,7 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"highlander/internal/base/async"
-	"highlander/internal/connect/relogin"
+	"highlander/internal/connect/redial"
 	"highlander/internal/connect/smallfile"
 	"highlander/store"
 )
@@ -105,7 +105,7 @@ func open(from source, prefix string, db int, o store.Options) (*store.Cluster, 
 		log:         o.Logger,
 		writeFailed: make(chan struct{}, 1),
 	}
-	s.subscriptions = relogin.New(s.login, s.unsubscribe)
+	s.subscriptions = redial.NewReconnector(s.login, s.unsubscribe)
 	if db != 0 { // all databases of a server share their channels
 		s.channel += "/" + strconv.Itoa(db)
 	}

@@ -101,7 +101,7 @@ func startSlow(t *testing.T, way string) slowserver.Server {
 
 // ways are the ways to connect, with the logins that a hang may cost. The count includes those of a
 // Sentinel itself. A program's client repeats logins according to its own timeouts.
-var ways = map[string]int{"URL": 5, "SentinelURL": 9, "ClusterURL": 5, "Client": 40, "SentinelClient": 40, "ClusterClient": 40}
+var ways = map[string]int{"URL": 9, "SentinelURL": 13, "ClusterURL": 9, "Client": 40, "SentinelClient": 40, "ClusterClient": 40}
 
 func forEachWay(t *testing.T, test func(*testing.T, slowserver.Server, string)) {
 	t.Parallel()

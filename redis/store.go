@@ -28,7 +28,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"highlander/internal/connect/redial"
-	"highlander/internal/connect/relogin"
 	"highlander/store"
 )
 
@@ -70,7 +69,7 @@ type redisStore struct {
 	hash    string // the key of all records
 	channel string // of their changes
 
-	subscriptions *relogin.Conns[*subscription]
+	subscriptions *redial.Reconnector[*subscription]
 
 	log         *slog.Logger
 	logNoRunID  sync.Once

@@ -14,12 +14,8 @@ import (
 	"highlander/internal/connect/redial"
 )
 
-// A proxy may accept a connection that it never serves, so another login begins beside an unanswered one.
-// The second is just in time for a child with the default TTL, and later ones are rare.
-const (
-	loginPatience     = 2750 * time.Millisecond
-	lateLoginPatience = 16 * time.Second
-)
+// loginPatience is how long a holder waits for a step of a login before it begins another login.
+const loginPatience = 1250 * time.Millisecond
 
 // subscription is a connection that receives the changes. It can outlast a Watch.
 type subscription struct {
@@ -56,16 +52,14 @@ func (s *redisStore) login(ctx context.Context) (*subscription, error) {
 }
 
 func (s *redisStore) tryLogin(ctx context.Context, primary *pool, progress *redial.Progress, subscribed *atomic.Int32) (*subscription, error) {
-	patience := loginPatience
 	if progress.Attempt > 0 {
-		patience = lateLoginPatience
 		primary.silent.Store(true)
 	}
-	progress.Waiting(patience + loginPatience) // the dialer of a program reports nothing
+	progress.Waiting(primary.timeout + loginPatience) // the dialer of a program reports nothing
 
 	sub := &subscription{pool: s.source.poolFor(primary), channel: s.channel, received: make(chan any)}
 	sub.life, sub.end = context.WithCancelCause(withDialReport(context.Background(), func(conn net.Conn, lookup redial.Lookup) {
-		progress.Connected(conn.RemoteAddr().String(), lookup, patience)
+		progress.Connected(conn.RemoteAddr().String(), lookup, loginPatience)
 		context.AfterFunc(sub.life, func() { _ = conn.Close() }) // go-redis cannot interrupt a login
 	}))
 	sub.messages = sub.pool.Subscribe(sub.life)
@@ -83,7 +77,7 @@ func (s *redisStore) tryLogin(ctx context.Context, primary *pool, progress *redi
 		err = context.Cause(ctx) // after a hang, both attempts are answered, and the other one has finished
 	}
 	if err == nil && isNew {
-		progress.Waiting(patience + loginPatience)
+		progress.Waiting(primary.timeout + loginPatience)
 		err = pingPool()
 		if _, isReply := errors.AsType[redis.Error](err); isReply && !isFull(err) {
 			err = nil // the read of the Watch gets a more telling error

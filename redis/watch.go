@@ -26,10 +26,12 @@ var (
 // errMissed makes the cluster read all records again.
 var errMissed = errors.New("changes were missed, or records were changed by hand")
 
+var errMoved = errors.New("the primary has changed")
+
 // quietInterval is how long a subscription may be quiet before the server is asked for a sign of life.
 const quietInterval = 2 * time.Second
 
-var errSilent = fmt.Errorf("the server does not answer: %w", os.ErrDeadlineExceeded)
+var errSilent = fmt.Errorf("wait for a reply: %w", os.ErrDeadlineExceeded)
 
 // Watch implements store.Store.
 func (s *redisStore) Watch(ctx context.Context, tell func(store.Changes)) error {
@@ -66,7 +68,7 @@ func (s *redisStore) Watch(ctx context.Context, tell func(store.Changes)) error 
 		s.markDisconnected()
 	}
 	// Without a run id, only the lack of messages shows that the writes go to another server.
-	isOnOldServer := errors.Is(err, errNewRun) || (sub.run == "" && isReplaced && reports == 1)
+	isOnOldServer := errors.Is(err, errNewRun) || errors.Is(err, errMoved) || (sub.run == "" && isReplaced && reports == 1)
 	if isOnOldServer || sub.life.Err() != nil {
 		s.unsubscribe(sub)
 	} else {

@@ -90,7 +90,7 @@ func TestSlowConnectionIsKeptOnAFullServer(t *testing.T) {
 
 func TestHangCostsFewLogins(t *testing.T) {
 	suite.NeedSoak(t)
-	forEachWay(t, func(t *testing.T, s slowserver.Server) { s.TestHang(t, 5) })
+	forEachWay(t, func(t *testing.T, s slowserver.Server) { s.TestHang(t, 14) }) // one a second while the child runs
 }
 
 func TestDistantServer(t *testing.T) {

@@ -3,21 +3,16 @@ package redial
 import (
 	"context"
 	"net"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"highlander/internal/hooks"
 )
 
 // Prompt is the patience for a step that takes one round trip. If the step is still unanswered
 // at the next check, another attempt begins.
 const Prompt = Interval / 2
-
-// standbyPatience is a standby's least patience for any longer step. A server that hangs looks like a
-// proxy without a server, and gets all repeated logins at once when it wakes.
-const standbyPatience = 8*time.Second - Prompt
 
 // Progress is where an attempt of [Login] reports its current step. It is safe for concurrent use.
 type Progress struct {
@@ -39,6 +34,15 @@ type step struct {
 
 // Lookup returns the addresses to which a name leads now, with or without a port.
 type Lookup func(context.Context) ([]string, error)
+
+// LookupOf returns the lookup of the name in host:port, or nil if address contains no name.
+func LookupOf(address string) Lookup {
+	host, _, err := net.SplitHostPort(address)
+	if _, notIP := netip.ParseAddr(host); err != nil || notIP == nil {
+		return nil
+	}
+	return func(ctx context.Context) ([]string, error) { return net.DefaultResolver.LookupHost(ctx, host) }
+}
 
 // Dialing reports that the attempt waits for an address to answer.
 func (p *Progress) Dialing() {
@@ -76,11 +80,7 @@ func (p *Progress) health(ctx context.Context) health {
 	if s == nil {
 		return advancing
 	}
-	patience := s.patience
-	if patience > Prompt && hooks.IsStandby(ctx) {
-		patience = max(patience, standbyPatience)
-	}
-	overdue := time.Since(s.began) >= patience
+	overdue := time.Since(s.began) >= patienceOf(ctx, s.patience)
 	switch {
 	case s.dialing && overdue, s.hasMoved(ctx):
 		return lost

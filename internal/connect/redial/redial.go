@@ -6,7 +6,10 @@
 // first that succeeds is used.
 //
 // [Race] starts attempts by the clock, which suits those that cost the server little. [Login] starts
-// one only when the previous one has stalled, and is for the logins of SQL servers.
+// one only when the previous one has stalled.
+//
+// The server may also be just slow or full. So [Logins] lets a login outlast its caller, and [SlowConns]
+// keeps the old connection until that login has succeeded.
 package redial
 
 import (

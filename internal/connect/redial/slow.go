@@ -10,17 +10,17 @@ import (
 )
 
 const (
-	// timedOutLoginInterval is the time between two logins while the server itself times requests out, as
+	// strainedLoginInterval is the time between two logins while the server itself times requests out, as
 	// under a lock. A new connection does no better then, unless the server's name has moved.
-	timedOutLoginInterval = 15 * time.Second
+	strainedLoginInterval = 15 * time.Second
 
 	// nextTimeoutWithin is how soon such a server answers again. Otherwise it counts as silent.
 	nextTimeoutWithin = 5 * time.Second
 
-	// A resting node waits for restingPatience before it logs in, and skips the login up to maxRestingReuses
+	// A resting node waits for restingLoginDelay before it logs in, and skips the login up to maxRestingReuses
 	// times in a row if a kept connection answers. One login of each node can overload a small server.
-	restingPatience  = 3 * time.Second
-	maxRestingReuses = 30
+	restingLoginDelay = 3 * time.Second
+	maxRestingReuses  = 30
 
 	// handOverTime is enough for a connection that has answered, or whose watch is just ending, to be offered.
 	handOverTime = 20 * time.Millisecond
@@ -48,6 +48,7 @@ type SlowConns[C any] struct {
 	mu         sync.Mutex
 	kept       map[*request]bool
 	timedOutAt time.Time // when the server itself last timed a request out
+	refusedAt  time.Time // see NoteRefusal
 	keptAt     time.Time // when the last connection was kept
 	loginAt    time.Time // when the last login began beside a kept connection
 	reuses     int       // calls of Connect since the last login
@@ -209,8 +210,8 @@ func (s *SlowConns[C]) maySkipLogin(ctx context.Context) (_ bool, until time.Tim
 	defer s.mu.Unlock()
 	switch {
 	case hooks.IsResting(ctx) && s.reuses < maxRestingReuses:
-		return true, s.keptAt.Add(restingPatience)
-	case s.isTimingOut() && time.Since(s.loginAt) < timedOutLoginInterval:
+		return true, s.keptAt.Add(restingLoginDelay)
+	case s.isTimingOut() && time.Since(s.loginAt) < strainedLoginInterval:
 		return true, s.timedOutAt.Add(nextTimeoutWithin)
 	}
 	return false, time.Time{}
@@ -243,12 +244,19 @@ func (s *SlowConns[C]) hasKept() bool {
 	return len(s.kept) > 0
 }
 
-// IsServerSlow reports whether a connection is kept, or the server has just timed a request out. Only
-// Connect should log in then.
-func (s *SlowConns[C]) IsServerSlow() bool {
+// NoteRefusal records that the server has refused an additional connection.
+func (s *SlowConns[C]) NoteRefusal() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.kept) > 0 || s.isTimingOut()
+	s.refusedAt = time.Now()
+}
+
+// IsServerStrained reports whether a connection is kept, or the server has just timed a request out or
+// refused a connection. Only Connect should log in then.
+func (s *SlowConns[C]) IsServerStrained() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.kept) > 0 || s.isTimingOut() || time.Since(s.refusedAt) < strainedLoginInterval
 }
 
 // Drop ends the requests of the kept connections, which are then closed.

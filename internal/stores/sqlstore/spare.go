@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"highlander/internal/connect/redial"
+	"highlander/internal/connect/servererr"
 	"highlander/internal/hooks"
 )
 
@@ -12,17 +13,20 @@ import (
 // connection: a renewal must not wait for a statement that hangs. The statement keeps waiting for the
 // main connection too, since a slow or full server may not give it another. Call stop when it has either.
 //
-// A standby gets no spare connection, as no child depends on it. Nor does a node that has set a slow
-// connection aside, because it is logging in again already.
+// A standby gets no spare connection, as no child depends on it. Nor does a node whose server is
+// known to be slow or full.
 func OfferSpare[C any](ctx context.Context, ttl time.Duration, slow *redial.SlowConns[C], acquire func(context.Context) (C, error), release func(C)) (_ <-chan C, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	offered, done := make(chan C), make(chan struct{})
 	timer := time.AfterFunc(min(ttl/32, time.Second), func() {
 		defer close(done)
-		if hooks.IsStandby(ctx) || slow.IsServerSlow() {
+		if hooks.IsStandby(ctx) || slow.IsServerStrained() {
 			return
 		}
 		conn, err := acquire(ctx)
+		if servererr.CauseOf(err) == servererr.Full {
+			slow.NoteRefusal()
+		}
 		if err != nil {
 			return
 		}

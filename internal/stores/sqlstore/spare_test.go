@@ -2,11 +2,13 @@ package sqlstore_test
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"highlander/internal/connect/redial"
+	"highlander/internal/connect/servererr"
 	"highlander/internal/hooks"
 	"highlander/internal/stores/sqlstore"
 )
@@ -38,4 +40,23 @@ func TestOnlyAHolderThatIsNotReconnectingGetsASpareConnection(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestFullServerIsRarelyAskedForASpareConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		slow := redial.NewSlowConns(func(int) {})
+		logins := 0
+		refuse := func(context.Context) (int, error) {
+			logins++
+			return 0, servererr.Mark(errors.New("too many clients"), servererr.Full)
+		}
+		for range 30 {
+			_, stop := sqlstore.OfferSpare(t.Context(), 12*time.Second, slow, refuse, func(int) {})
+			time.Sleep(time.Second)
+			stop()
+		}
+		if logins != 2 {
+			t.Errorf("%d logins in 30 s, want 2", logins)
+		}
+	})
 }

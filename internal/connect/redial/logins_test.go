@@ -1,4 +1,4 @@
-package relogin
+package redial
 
 import (
 	"context"
@@ -10,16 +10,16 @@ import (
 )
 
 // slowServer returns connections whose logins take 5 s. They are numbered from 1.
-func slowServer() (conns *Conns[int], discarded chan int) {
+func slowServer() (conns *Reconnector[int], discarded chan int) {
 	logins, discarded := 0, make(chan int, 10)
-	return New(func(ctx context.Context) (int, error) {
+	return NewReconnector(func(ctx context.Context) (int, error) {
 		logins++
 		retry.Sleep(ctx, 5*time.Second)
 		return logins, ctx.Err()
 	}, func(conn int) { discarded <- conn }), discarded
 }
 
-func connectWithin(conns *Conns[int], limit time.Duration) (int, error) {
+func connectWithin(conns *Reconnector[int], limit time.Duration) (int, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	return conns.Connect(ctx)

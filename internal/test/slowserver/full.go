@@ -1,4 +1,4 @@
-package netproxy
+package slowserver
 
 import (
 	"context"
@@ -7,15 +7,16 @@ import (
 
 	"highlander"
 	"highlander/internal/connect/servererr"
+	"highlander/internal/test/netproxy"
 	"highlander/internal/test/suite"
 	"highlander/store"
 )
 
-// TestFullServer checks that a node goes on working when a server that accepts no login stalls for longer
+// TestFullSQLServer checks that a node goes on working when a server that accepts no login stalls for longer
 // than the node's time-outs. open returns a node with a TTL of at least 12 s, and fill makes the server full.
-func TestFullServer(t *testing.T, addr string, open func(addr string) *store.Cluster, fill func()) {
+func TestFullSQLServer(t *testing.T, addr string, open func(addr string) *store.Cluster, fill func()) {
 	t.Helper()
-	proxy, err := New(addr)
+	proxy, err := netproxy.New(addr)
 	suite.Must(t, err)
 	t.Cleanup(proxy.Close)
 	ctx, cancel := context.WithTimeout(t.Context(), suite.Timeout)
