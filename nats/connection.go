@@ -14,6 +14,7 @@ import (
 
 	"highlander/internal/base/retry"
 	"highlander/internal/connect/redial"
+	"highlander/internal/hooks"
 )
 
 const (
@@ -25,6 +26,8 @@ const (
 	requestInterval = 500 * time.Millisecond
 	requestTimeout  = 5 * time.Second
 	maxRequests     = int(requestTimeout / requestInterval)
+
+	restingExtraTime = 5 * time.Second
 )
 
 // deletedAdvisory begins the subject on which the server announces that a stream was deleted.
@@ -76,15 +79,17 @@ func (s *natsStore) connect(ctx context.Context) (*activeConn, error) {
 		s.conns.Keep(c, func(ctx context.Context) error { return s.probe(ctx, c) })
 		end()
 	})}
-	s.pinging.Go(s.conn.ping)
+	chosen := s.conn
+	s.pinging.Go(func() { chosen.ping(ctx) })
 	return s.conn, nil
 }
 
 // ping sets the connection aside when the server does not answer. Package nats would close it.
-func (c *activeConn) ping() {
+// caller only tells whether the node rests.
+func (c *activeConn) ping(caller context.Context) {
 	defer c.setAside()
 	for retry.Sleep(c.active, pingInterval) {
-		if c.FlushTimeout(maxSilence) != nil {
+		if c.FlushTimeout(patience(caller, maxSilence)) != nil {
 			return
 		}
 	}
@@ -98,14 +103,24 @@ func (s *natsStore) probe(ctx context.Context, c *connection) error {
 		if err := c.FlushWithContext(ctx); err != nil {
 			return err
 		}
-		messages, err := request(ctx, c, func(ctx context.Context) (*consumer, error) { return s.consume(ctx, c) }, (*consumer).stop)
+		limited, cancel := context.WithTimeout(ctx, requestTimeout)
+		messages, err := s.consume(limited, c)
+		cancel()
 		if err == nil {
 			messages.stop()
 		}
-		if !errors.Is(err, errNoAnswer) {
+		if !errors.Is(err, context.DeadlineExceeded) {
 			return err
 		}
 	}
+}
+
+// patience lengthens a timeout for a resting node.
+func patience(ctx context.Context, timeout time.Duration) time.Duration {
+	if hooks.IsResting(ctx) {
+		return timeout + restingExtraTime
+	}
+	return timeout
 }
 
 // login makes a connection, and opens the bucket.
@@ -186,7 +201,7 @@ func (s *natsStore) checkBucket(c *connection) error {
 // that arrive during an election, so a single one would wait long past its end. Results that
 // come too late go to discard, unless that is nil.
 func request[T any](ctx context.Context, c *connection, do func(context.Context) (T, error), discard func(T)) (T, error) {
-	limited, cancel := context.WithTimeout(ctx, requestTimeout)
+	limited, cancel := context.WithTimeout(ctx, patience(ctx, requestTimeout))
 	defer cancel()
 	answer, err := repeat(limited, c, do, discard)
 	if err != nil && ctx.Err() == nil && limited.Err() != nil {
@@ -197,6 +212,9 @@ func request[T any](ctx context.Context, c *connection, do func(context.Context)
 
 // repeat calls do every requestInterval, up to maxRequests times, and returns the first result or
 // error. The server does not answer a request that it denies, so each repetition checks for a denial.
+//
+// A resting node sends only one request. The consumers of a crowd's repetitions would keep a slow server
+// overloaded.
 func repeat[T any](ctx context.Context, c *connection, do func(context.Context) (T, error), discard func(T)) (T, error) {
 	before := c.serverError()
 	answer, errs := redial.Race[T]{
@@ -208,7 +226,7 @@ func repeat[T any](ctx context.Context, c *connection, do func(context.Context) 
 			}
 			return do(ctx)
 		},
-		MayRetry: func(server redial.Host) bool { return server.Running < maxRequests },
+		MayRetry: func(server redial.Host) bool { return server.Running < maxRequests && !hooks.IsResting(ctx) },
 		Discard:  discard,
 	}.Run(ctx)
 	return answer, cmp.Or(errs...)

@@ -172,7 +172,7 @@ func (c *consumer) stop() { _ = c.messages.Unsubscribe() }
 // next returns the next message and its number in the bucket. For a heartbeat it returns nil, and
 // the number up to which the consumer has sent all messages that exist.
 func (c *consumer) next(ctx context.Context) (*message, uint64, error) {
-	limited, cancel := context.WithTimeout(ctx, maxSilence)
+	limited, cancel := context.WithTimeout(ctx, patience(ctx, maxSilence))
 	defer cancel()
 	m, err := c.messages.NextMsgWithContext(limited)
 	switch {
