@@ -70,6 +70,8 @@ var (
 	RuleTickSaved = suite.Rule{Kind: suite.Safety, Name: "a tick is saved before it starts"}
 
 	RuleRidden     = suite.Rule{Kind: suite.Waits, Name: "an outage of the server alone stops no child"} // with ride-out
+	RuleKept       = suite.Rule{Kind: suite.Waits, Name: "a slow or full server stops no child"}         // if the lease covers the delay
+	RuleLogins     = suite.Rule{Kind: suite.Waits, Name: "a slow, full or frozen server gets few logins"}
 	RuleBack       = suite.Rule{Kind: suite.Waits, Name: "work is back within seconds of the server"}
 	RuleSettled    = suite.Rule{Kind: suite.Waits, Name: "exactly one child once nothing is broken"}
 	RuleServed     = suite.Rule{Kind: suite.Waits, Name: "the larger side of a split has a child"}
@@ -96,6 +98,7 @@ func Check(r Record) []Violation {
 	}
 	c.tokens()
 	c.settled()
+	c.overloads()
 	c.splits()
 	c.warned()
 	c.orphans()
@@ -266,6 +269,15 @@ func (c *checker) burstBefore(calm int) []Fault {
 // consistsOf says whether there are faults, and all are of certain kinds.
 func consistsOf(faults []Fault, is func(Kind) bool) bool {
 	return len(faults) > 0 && !slices.ContainsFunc(faults, func(f Fault) bool { return !is(f.Kind) })
+}
+
+// noChildEnded checks that no child ended in a span that begins with a fault.
+func (c *checker) noChildEnded(rule suite.Rule, f Fault, span Span) {
+	for _, l := range c.children {
+		if span.has(l.dead) {
+			c.report(rule, l.dead, "%v ended %v after fault %d began", name(l.start), l.dead-f.From, f.Number)
+		}
+	}
 }
 
 // splits checks the larger side of each split in two, if nothing else was broken.

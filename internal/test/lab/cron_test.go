@@ -68,7 +68,7 @@ func onCronClusters(t *testing.T, ttl time.Duration, asked, few int, run func(t 
 
 	for name, config := range map[string]func(*testing.T) Config{
 		"postgres": func(t *testing.T) Config { return Config{Nodes: 3, TTL: ttl, Server: PostgreSQL(postgres(t))} },
-		"etcd":     func(t *testing.T) Config { return Config{Nodes: 3, TTL: ttl, Server: Etcd(etcd.build(t), 3)} },
+		"etcd":     func(t *testing.T) Config { return Config{Nodes: 3, TTL: ttl, Server: etcdCluster(t)} },
 		"embedded": func(*testing.T) Config { return Config{Nodes: 3, Quorum: 2, State: true} },
 	} {
 		t.Run(name, func(t *testing.T) {

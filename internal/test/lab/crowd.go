@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os/exec"
 	"slices"
 	"strconv"
 	"time"
@@ -53,7 +52,7 @@ func (l *Lab) awaitResting(ctx context.Context) error {
 
 	last := "no read of the sessions has completed"
 	for {
-		sessions, err := l.readSessions(ctx)
+		sessions, err := l.Servers[0].execute(ctx, l.cfg.Server.ListSessions)
 		if err == nil && slices.ContainsFunc(bytes.Split(sessions, []byte("\n")), l.isRestingSession) {
 			return nil
 		}
@@ -79,17 +78,4 @@ func (l *Lab) isRestingSession(record []byte) bool {
 		return false
 	}
 	return slices.ContainsFunc(l.Nodes, func(n *Node) bool { return nodename.Is(session.Node, n.Name) })
-}
-
-// readSessions runs ServerConfig.ListSessions on the server's host.
-func (l *Lab) readSessions(ctx context.Context) ([]byte, error) {
-	var output bytes.Buffer
-	command := l.cfg.Server.ListSessions
-	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
-	cmd.Stdout, cmd.Stderr = &output, &output
-	if err := l.Servers[0].ns.start(cmd); err != nil {
-		return nil, err
-	}
-	err := cmd.Wait()
-	return output.Bytes(), err
 }

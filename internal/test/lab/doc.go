@@ -21,6 +21,7 @@
 //	crowd                               idle nodes, so that standbys rest
 //	namespace, network, tcp, names      what connects them
 //	runner, faults, starve              draws faults and carries them out
+//	overload                            a slow or full server, and the rules for it
 //	record, checker, ride, figures      what happened, and what of it was wrong
 //
 // soak_test.go applies faults of all kinds, also in a crowd, with ride-out, a quorum and shared

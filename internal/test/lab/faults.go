@@ -42,6 +42,8 @@ var scripts = map[Kind]script{
 	RestartServer:  terminateAll,
 	FreezeServer:   freezeAll(Server),
 	SwitchOver:     switchOver,
+	SlowServer:     slowServer,
+	FullServer:     fullServer,
 }
 
 // hit does something to a node. That fails while a part of the node is missing, as when
@@ -152,20 +154,25 @@ func freezeAll(part Part) script {
 			return err
 		}
 		f.begin(f.nodes, "%s, for %v", names(f.nodes), f.For)
-		var errs []error
-		var thaws []func() error
-		for _, n := range f.nodes {
-			thaw, err := n.Freeze(part)
-			if errs = append(errs, err); err == nil {
-				thaws = append(thaws, thaw)
-			}
-		}
-		errs = append(errs, pause(ctx, f.For))
-		for _, thaw := range thaws {
-			errs = append(errs, thaw())
-		}
-		return errors.Join(errs...)
+		return f.freezeFor(ctx, part, f.For)
 	}
+}
+
+// freezeFor stops a part of each reserved node for a while.
+func (f *ongoing) freezeFor(ctx context.Context, part Part, d time.Duration) error {
+	var errs []error
+	var thaws []func() error
+	for _, n := range f.nodes {
+		thaw, err := n.Freeze(part)
+		if errs = append(errs, err); err == nil {
+			thaws = append(thaws, thaw)
+		}
+	}
+	errs = append(errs, pause(ctx, d))
+	for _, thaw := range thaws {
+		errs = append(errs, thaw())
+	}
+	return errors.Join(errs...)
 }
 
 func killAll(part Part) script {

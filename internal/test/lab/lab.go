@@ -390,8 +390,8 @@ func (l *Lab) record(left []string) Record {
 	defer l.mu.Unlock()
 	r := Record{
 		TTL: l.cfg.TTL, Shutdown: l.cfg.Shutdown, RidesOut: l.cfg.RideOut > 0, HasQuorum: l.cfg.Quorum > 0,
-		IsBusy: l.cfg.IsBusy, Begin: l.begin, End: now(),
-		Ledger: slices.Clone(l.ledger), Stalls: slices.Clone(l.stalls), Left: left,
+		HolderRedials: l.cfg.Server.HolderRedials, IsMixed: l.cfg.OlderBinary != "", IsBusy: l.cfg.IsBusy, Begin: l.begin, End: now(),
+		Ledger: slices.Clone(l.ledger), Logins: l.logins(), Stalls: slices.Clone(l.stalls), Left: left,
 	}
 	for _, i := range l.instances {
 		i.node.mu.Lock()

@@ -77,8 +77,16 @@ func needLab(t testing.TB) {
 func postgres(t testing.TB) string {
 	t.Helper()
 	servers.Need(t, "postgres")
+	servers.Need(t, "psql")
 	path, _ := exec.LookPath("postgres") // found just now
 	return filepath.Dir(path)
+}
+
+// etcdCluster returns an etcd of three members, or skips the test.
+func etcdCluster(t *testing.T) ServerConfig {
+	t.Helper()
+	servers.Need(t, "iptables")
+	return Etcd(etcd.build(t), 3)
 }
 
 // newLab builds a lab whose logs are shown if the test fails.

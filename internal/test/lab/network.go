@@ -5,6 +5,7 @@ package lab
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"runtime"
@@ -62,6 +63,21 @@ type Switch struct {
 	addrs  []hardwareAddr // of the ports, as learned from what they sent
 	dials  int            // connections that were asked for
 	open   map[connection]sent
+
+	accepted map[handshake]acceptance
+}
+
+// handshake identifies the answer to a dial. A retransmission has the same sequence number, and a later
+// connection between the same ports has another.
+type handshake struct {
+	connection connection
+	sequence   [4]byte
+}
+
+// acceptance is a connection that was accepted, between two ports of the switch.
+type acceptance struct {
+	at               time.Duration
+	dialer, listener int
 }
 
 // sent is the last segment of a connection in one direction.
@@ -80,6 +96,7 @@ type hardwareAddr [6]byte
 // newSwitch starts a switch between TAP devices.
 func newSwitch(seed uint64, taps []*os.File) *Switch {
 	s := &Switch{ports: taps, random: rand.New(rand.NewPCG(seed, 0)), addrs: make([]hardwareAddr, len(taps)), open: map[connection]sent{}}
+	s.accepted = map[handshake]acceptance{}
 	for range taps {
 		s.links = append(s.links, make([]Link, len(taps)))
 	}
@@ -112,11 +129,24 @@ func (s *Switch) Dials() int {
 	return s.dials
 }
 
-// note counts dials, and keeps the last segment of each open connection. The caller has
-// the lock.
+// acceptances returns the connections that were accepted so far, in any order.
+func (s *Switch) acceptances() []acceptance {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Values(s.accepted))
+}
+
+// note counts dials and their answers, and keeps the last segment of each open connection. The caller
+// has the lock.
 func (s *Switch) note(from, to int, seg segment) {
 	if seg.dials() {
 		s.dials++
+	}
+	if seg.accepts() {
+		h := handshake{seg.connection(), [4]byte(seg.tcp[4:])}
+		if _, isRepeated := s.accepted[h]; !isRepeated {
+			s.accepted[h] = acceptance{at: now(), dialer: to, listener: from}
+		}
 	}
 	if seg.has(flagFIN | flagRST) {
 		delete(s.open, seg.connection())

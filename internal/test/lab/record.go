@@ -20,14 +20,24 @@ type Record struct {
 
 	RidesOut  bool // the nodes ride out outages of the server
 	HasQuorum bool // the nodes of the embedded cluster have a quorum above half
+	IsMixed   bool // some nodes ran an older release
 	IsBusy    bool // any one process may have stalled for half a second, which Stalls does not show
+
+	HolderRedials bool // see ServerConfig.HolderRedials
 
 	Ledger    []Line
 	Faults    []Fault
+	Logins    []Login
 	Processes []Process // highlander's
 	Calms     []Span    // from the end of a fault, and the recovery of what it broke, to the next one
 	Stalls    []Span    // when this machine was too busy for its times to count
 	Left      []string  // processes that were there after the last highlander had ended
+}
+
+// Login is a connection that a host of the server has accepted, even if the server then refused it.
+type Login struct {
+	At           time.Duration
+	Node, Server string
 }
 
 // Span is a time.
@@ -48,6 +58,8 @@ type Fault struct {
 	Nodes  []string   // whom it hits
 	Sides  [][]string // of a full split
 	CutOff []string   // the nodes whose link to the server it disturbs
+
+	Latency time.Duration // of an overload: how long it may delay a renewal
 }
 
 // Kind is a kind of fault.
@@ -79,6 +91,8 @@ const (
 	RestartServer  Kind = "restart server"
 	FreezeServer   Kind = "freeze server"
 	SwitchOver     Kind = "switch-over of the server"
+	SlowServer     Kind = "slow server"
+	FullServer     Kind = "full server"
 )
 
 // Starvations are the faults that take a resource from highlander. Throttle needs the right to
@@ -89,7 +103,7 @@ var Starvations = []Kind{Throttle, Exhaust}
 var Kinds = []Kind{
 	KillHighlander, KillGuard, Restart, Terminate, FreezeOne, Split, SplitUntilWon,
 	Partial, OneWay, Loss, Delay, Rolling, KillAll, TerminateAll, FreezeAll, KillServer, RestartServer, FreezeServer,
-	SwitchOver,
+	SwitchOver, SlowServer, FullServer,
 }
 
 // Outages are the faults of the server's processes, on one or more of its nodes.
@@ -98,10 +112,15 @@ var Outages = []Kind{KillServer, RestartServer, FreezeServer, SwitchOver}
 // Deploys are the faults in which nodes stop in good order, and start again.
 var Deploys = []Kind{Terminate, Rolling, TerminateAll}
 
-func (k Kind) hitsServer() bool { return slices.Contains(Outages, k) }
+func (k Kind) isOutage() bool   { return slices.Contains(Outages, k) }
+func (k Kind) isOverload() bool { return k == SlowServer || k == FullServer }
+func (k Kind) hitsServer() bool { return k.isOutage() || k.isOverload() }
+
+// delaysServer says whether the server answers late, but keeps its connections.
+func (k Kind) delaysServer() bool { return k.isOverload() || k == FreezeServer }
 
 // isRoutine says whether all nodes stay alive and connected, or are replaced in good order.
-func (k Kind) isRoutine() bool { return k.hitsServer() || slices.Contains(Deploys, k) }
+func (k Kind) isRoutine() bool { return k.isOutage() || slices.Contains(Deploys, k) }
 
 // mayOverlap says whether the embedded cluster may have two holders during the fault, as
 // it splits the network or makes a node miss messages.

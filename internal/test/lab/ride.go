@@ -13,7 +13,7 @@ import (
 func (c *checker) ridden() {
 	for i, calm := range c.Calms {
 		burst := c.burstBefore(i)
-		if !consistsOf(burst, Kind.hitsServer) {
+		if !consistsOf(burst, Kind.isOutage) {
 			continue
 		}
 		first := slices.MinFunc(burst, byBeginning)
@@ -21,18 +21,14 @@ func (c *checker) ridden() {
 		if span.meets(c.Stalls) || c.followsAccident(first) {
 			continue
 		}
-		for _, l := range c.children {
-			if span.has(l.dead) {
-				c.report(RuleRidden, l.dead, "%v ended %v after fault %d began", name(l.start), l.dead-first.From, first.Number)
-			}
-		}
+		c.noChildEnded(RuleRidden, first, span)
 	}
 }
 
 // followsAccident says whether a node may not yet have renewed its leases after an earlier fault.
 func (c *checker) followsAccident(f Fault) bool {
 	return slices.ContainsFunc(c.Faults, func(o Fault) bool {
-		return o.Kind.mayOverlap() && o.grow(meetWithin).has(f.From)
+		return (o.Kind.mayOverlap() || o.Kind == FullServer) && o.grow(meetWithin).has(f.From)
 	})
 }
 
@@ -57,12 +53,17 @@ func (c *checker) excusesOfRiders(later *life) []Span {
 }
 
 // cutsOff says whether a fault may keep a node from the server while other nodes reach it. A node
-// without descriptors cannot connect. Nor can one that is frozen when an outage ends.
+// without descriptors cannot connect. Nor can one that is frozen when an outage ends, or one that
+// another fault has disconnected from a full server.
 func (c *checker) cutsOff(f Fault, node string) bool {
 	isHit := slices.Contains(f.Nodes, node)
 	switch {
 	case f.Kind == Exhaust:
 		return isHit
+	case f.Kind == FullServer:
+		return slices.ContainsFunc(c.Faults, func(o Fault) bool {
+			return o.Number != f.Number && o.grow(meetWithin).overlaps(f.Span)
+		})
 	case f.Kind.freezes():
 		return isHit && slices.ContainsFunc(c.Faults, func(o Fault) bool {
 			return o.Kind.hitsServer() && o.grow(meetWithin).overlaps(f.Span)

@@ -17,6 +17,7 @@ import (
 //
 //	0.5 start n1#a 100 7          an entry: time, what, node, process id, token, note
 //	fault 2-4 split n1 | n2 n3    from, until, kind, sides or nodes
+//	login 3 n1                    time, node
 //	calm 5-8
 //	stall 1-2
 //	highlander n1 0-9 term=8 killed=8
@@ -31,6 +32,9 @@ func forge(t *testing.T, r Record, script string) Record {
 		case "":
 		case "fault":
 			r.Faults = append(r.Faults, forgeFault(t, len(r.Faults)+1, rest))
+		case "login":
+			at, node, _ := strings.Cut(rest, " ")
+			r.Logins = append(r.Logins, Login{At: forgeTime(t, at), Node: node, Server: "s1"})
 		case "calm":
 			r.Calms = append(r.Calms, forgeSpan(t, rest))
 		case "stall":
@@ -66,7 +70,7 @@ func forgeSpan(t *testing.T, text string) Span {
 
 var forgedKinds = map[string]Kind{
 	"kill": KillHighlander, "kill-guard": KillGuard, "freeze": FreezeOne, "split": Split,
-	"outage": SwitchOver, "cut-off": OneWay,
+	"outage": SwitchOver, "cut-off": OneWay, "slow": SlowServer, "full": FullServer, "hang": FreezeServer,
 }
 
 func forgeFault(t *testing.T, number int, text string) Fault {
@@ -75,6 +79,9 @@ func forgeFault(t *testing.T, number int, text string) Fault {
 	f := Fault{Number: number, Span: forgeSpan(t, fields[0]), Kind: forgedKinds[fields[1]]}
 	if f.Kind == "" {
 		t.Fatalf("unknown kind %q", fields[1])
+	}
+	if f.Kind.isOverload() {
+		f.Latency = f.length()
 	}
 	for side := range strings.SplitSeq(strings.Join(fields[2:], " "), "|") {
 		nodes := strings.Fields(side)
@@ -147,7 +154,12 @@ var lateHandOver = strings.Replace(handOver, "5.3 start n2#b", "13 start n2#b", 
 // shortWarning has a child that is killed 0.5 s after its SIGTERM.
 var shortWarning = strings.Replace(handOver, "5 term n1#a 100 7\n\t5.1 stop n1#a 100 7", "4.62 tick n1#a 100 7\n4.66 tick n1#a 100 7\n4.7 term n1#a 100 7", 1)
 
+// fiveLogins are as many as one fault may cause.
+var fiveLogins = strings.Repeat("login 22 n3\n", 5) + "calm 25-30\n"
+
 var (
+	redialing  = Record{TTL: 12 * time.Second, HolderRedials: true}
+	longLease  = Record{TTL: 12 * time.Second}
 	busyServer = Record{TTL: 3 * time.Second, IsBusy: true}
 	embedded   = Record{}
 	withQuorum = Record{HasQuorum: true}
@@ -165,6 +177,16 @@ func TestCheckAcceptsWhatIsRight(t *testing.T) {
 		{"a hand-over, on a server", server, handOver},
 		{"an outage stops a child, and the next one starts soon", server, handOver + "fault 2-6 outage s1"},
 		{"a dead node costs a TTL after an outage", server, lateHandOver + "fault 2-6 outage s1\nfault 3-6 kill n1"},
+		{"an older release gives up on a full server", Record{TTL: longLease.TTL, IsMixed: true}, handOver + "fault 2-6 full s1"},
+		{"a busy machine makes a short lease time out", busyServer, handOver + fiveLogins + "fault 21-25 full s1\nlogin 23 n3"},
+		{"the holder redials a frozen server", redialing, handOver + strings.Repeat("login 22 n2\n", 9) + "fault 21-25 hang s1\ncalm 25-30"},
+		{"on a busy machine, the holder asks for spare connections", Record{TTL: longLease.TTL, IsBusy: true}, handOver + strings.Repeat("login 22 n2\n", 10) + "fault 21-25 full s1\ncalm 25-30"},
+		{"a stall outlasts the lease", server, handOver + "fault 2-6 full s1"},
+		{"a stall of the machine uses up the rest of the lease", longLease, handOver + "fault 2-6 full s1\nstall 2-6"},
+		{"the holder is cut off from a full server", longLease, handOver + "fault 2-6 full s1\nfault 3-4 cut-off n1"},
+		{"logins count for each node and fault", longLease, handOver + fiveLogins + "fault 21-25 full s1\nlogin 22 n1\nlogin 20 n3\nlogin 31 n3"},
+		{"a node that has just started finds the server full", longLease, handOver + fiveLogins + "fault 5-19 kill n3\nfault 21-25 full s1\nlogin 23 n3"},
+		{"a rider finds the server full after an outage", ridingOut, twoChildren + "fault 15-18 outage s1\nfault 18-30 full s1"},
 		{"a holder that is cut off rides out", ridingOut, twoChildren + "fault 20-30 cut-off n1"},
 		{"it learns of the next one only after an outage", ridingOut, twoChildren + "fault 15-20 cut-off n1\nfault 24-30 outage s1"},
 		{"a rider is killed during an outage", ridingOut, handOver + "fault 2-6 outage s1\nfault 3-6 kill n1"},
@@ -266,6 +288,12 @@ func TestCheckRejectsWhatIsWrong(t *testing.T) {
 		{"with ride-out, two while a standby is cut off", ridingOut, twoChildren + "fault 20-30 cut-off n3", RuleCutOff},
 		{"with ride-out, two while the holder is frozen", ridingOut, twoChildren + "fault 20-30 freeze n1", RuleCutOff},
 		{"with ride-out, an outage stops the child", ridingOut, handOver + "fault 2-6 outage s1", RuleRidden},
+		{"with ride-out, two on a full server", ridingOut, twoChildren + "fault 18-30 full s1", RuleCutOff},
+		{"a slow server stops the child", longLease, handOver + "fault 2-6 slow s1", RuleKept},
+		{"a full server stops the child", longLease, handOver + "fault 2-6 full s1", RuleKept},
+		{"six logins to a full server", longLease, handOver + fiveLogins + "fault 21-25 full s1\nlogin 23 n3", RuleLogins},
+		{"a standby redials a frozen server", redialing, handOver + fiveLogins + "fault 21-25 hang s1\nlogin 23 n3", RuleLogins},
+		{"the logins go on after a slow time", longLease, handOver + fiveLogins + "fault 21-25 slow s1\nlogin 29 n3", RuleLogins},
 		{"a TTL passes after an outage, and no node is dead", server, lateHandOver + "fault 2-6 outage s1", RuleBack},
 		{"on a server, a tick after the next one's start, whatever the lock says", server, strings.Replace(handOver, "1.1 tick", "5.300001 tick", 1), RuleOne},
 		{"embedded, two with a whole network", embedded, strings.Replace(handOver, "5.3 start n2#b 200 8", "5.05 start n2#b 200 8\n5.05 overlap n2#b 200 8 n1#a/100\n5.2 alone n2#b 200 8", 1), RuleOverlap},
@@ -396,7 +424,8 @@ func TestLedgerLinesSurviveParsing(t *testing.T) {
 }
 
 func TestPlansRepeatAndHaveEveryKind(t *testing.T) {
-	a, b := NewPlan(7, 60, Kinds), NewPlan(7, 60, Kinds)
+	faults := 3 * len(Kinds)
+	a, b := NewPlan(7, faults, Kinds), NewPlan(7, faults, Kinds)
 	if fmt.Sprint(a) != fmt.Sprint(b) {
 		t.Error("two plans from one seed differ")
 	}
@@ -413,8 +442,8 @@ func TestPlansRepeatAndHaveEveryKind(t *testing.T) {
 			}
 		}
 	}
-	if numbers != 60 {
-		t.Errorf("%d faults, want 60", numbers)
+	if numbers != faults {
+		t.Errorf("%d faults, want %d", numbers, faults)
 	}
 	for _, k := range Kinds {
 		if count[k] < 3 {

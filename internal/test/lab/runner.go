@@ -298,6 +298,9 @@ func NewPlan(seed uint64, faults int, kinds []Kind) Plan {
 				break
 			}
 		}
+		if len(burst) == 1 && burst[0].Kind.isOverload() {
+			burst[0].At = meetWithin // Check judges it only if the nodes have recovered from the last burst
+		}
 		p.Bursts = append(p.Bursts, burst)
 	}
 	return p

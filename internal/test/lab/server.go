@@ -29,34 +29,48 @@ type ServerConfig struct {
 	// ListSessions is a command for the server's host that prints the record of each session on a line.
 	// Only a lab with idle nodes needs it.
 	ListSessions []string
+
+	// RefuseLogins is a command for each of the server's hosts that leaves no room for a new connection
+	// of a node. Open connections go on. AcceptLogins reverses it.
+	RefuseLogins, AcceptLogins []string
+
+	// HolderRedials allows a holder a new connection every second while the server is frozen, until its
+	// lease ends. It cannot tell such a server from a load balancer in a fail-over.
+	HolderRedials bool
 }
 
 // PostgreSQL returns a server that runs the programs of a directory.
 func PostgreSQL(programs string) ServerConfig {
+	// The nodes have a role of their own, because a superuser has no connection limit.
 	const start = `PATH=$0:$PATH
 [ -d "$1" ] || {
 	initdb -D "$1" -U postgres --auth=trust --no-sync --no-instructions
 	echo 'host all all all trust' >>"$1"/pg_hba.conf
+	echo 'create role lab login; grant create on database postgres to lab' | postgres --single -F -D "$1" postgres
 }
 exec postgres -D "$1" -c listen_addresses='*' -c unix_socket_directories= -c max_connections=200 -c fsync=off -c restore_command=false`
+	psql := func(sql string) []string {
+		return []string{"psql", "--no-psqlrc", "--tuples-only", "--no-align", "postgres://postgres@127.0.0.1/postgres", "--command", sql}
+	}
 	return ServerConfig{
 		Nodes: 1,
 		Ready: "ready to accept connections",
-		URL:   "postgres://postgres@%s/postgres?sslmode=disable&name=%s&ttl=%v",
+		URL:   "postgres://lab@%s/postgres?sslmode=disable&name=%s&ttl=%v",
 		Command: func(_ *Node, dir string) []string {
 			return []string{"sh", "-e", "-c", start, programs, dir}
 		},
 		// A recovery ends with a new timeline.
-		Promote: func(dir string) error { return os.WriteFile(filepath.Join(dir, "recovery.signal"), nil, 0o600) },
-		ListSessions: []string{
-			"psql", "--no-psqlrc", "--tuples-only", "--no-align", "postgres://postgres@127.0.0.1/postgres",
-			"--command", "select value from highlander.records where key like 'node/%'",
-		},
+		Promote:      func(dir string) error { return os.WriteFile(filepath.Join(dir, "recovery.signal"), nil, 0o600) },
+		ListSessions: psql("select value from highlander.records where key like 'node/%'"),
+		RefuseLogins: psql("alter role lab connection limit 0"),
+		AcceptLogins: psql("alter role lab connection limit -1"),
 	}
 }
 
 // Etcd returns an etcd cluster of so many members.
 func Etcd(binary string, members int) ServerConfig {
+	// etcd has no connection limit, so a firewall stands in for the limit of a proxy.
+	const rule = " INPUT -i " + nodeDevice + " -p tcp --dport 2379 --syn -j REJECT --reject-with tcp-reset"
 	return ServerConfig{
 		Nodes: members,
 		Ready: "ready to serve client requests",
@@ -73,6 +87,9 @@ func Etcd(binary string, members int) ServerConfig {
 				"--listen-peer-urls", at(n, 2380), "--initial-advertise-peer-urls", at(n, 2380),
 			}
 		},
+		RefuseLogins:  strings.Fields("iptables --wait -A" + rule),
+		AcceptLogins:  strings.Fields("iptables --wait -D" + rule),
+		HolderRedials: true,
 	}
 }
 
@@ -112,6 +129,18 @@ func (n *Node) startServer() error {
 		GidMappings: []syscall.SysProcIDMap{{ContainerID: nobody, HostID: os.Getgid(), Size: 1}},
 	}
 	return n.run(cmd, "the server starts")
+}
+
+// execute runs a command on the node's host, and returns its output.
+func (n *Node) execute(ctx context.Context, command []string) ([]byte, error) {
+	var output bytes.Buffer
+	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
+	cmd.Stdout, cmd.Stderr = &output, &output
+	if err := n.ns.start(cmd); err != nil {
+		return nil, err
+	}
+	err := cmd.Wait()
+	return output.Bytes(), err
 }
 
 // promote calls ServerConfig.Promote for a node whose server has stopped.

@@ -47,7 +47,6 @@ func TestFaults(t *testing.T) {
 		if *olderFlag != "" {
 			t.Skip("no node rests beside an older release")
 		}
-		servers.Need(t, "psql")
 		runLabs(t, Config{Nodes: 5, Idle: 10, TTL: crowdTTL(), Server: PostgreSQL(postgres(t))}, allKinds(), faultsPerLab, 1)
 	})
 }
@@ -92,11 +91,12 @@ func onServers(t *testing.T, test func(*testing.T, ServerConfig)) {
 	t.Run("mysql", func(t *testing.T) {
 		t.Parallel()
 		servers.Need(t, "mariadbd")
+		servers.Need(t, "mariadb")
 		test(t, MariaDB())
 	})
 	t.Run("etcd", func(t *testing.T) {
 		t.Parallel()
-		test(t, Etcd(etcd.build(t), 3))
+		test(t, etcdCluster(t))
 	})
 }
 
@@ -164,10 +164,17 @@ func runLabs(t *testing.T, cfg Config, kinds []Kind, faults, labs int) {
 // runLab runs a lab with faults from a seed, and checks what became of it.
 func runLab(t *testing.T, cfg Config, kinds []Kind, faults int) Record {
 	cfg.Nodes, cfg.Shutdown = cmp.Or(cfg.Nodes, 3), time.Second
-	l := newLab(t, cfg)
+	record := runPlan(t, newLab(t, cfg), NewPlan(cfg.Seed, faults, kinds))
+	if t.Failed() {
+		t.Logf("the same faults again: go test -tags soak ./internal/test/lab -timeout 0 %s", replayFlags(t.Name(), faults, cfg.Seed))
+	}
+	return record
+}
+
+// runPlan carries out a plan, and checks what became of it.
+func runPlan(t *testing.T, l *Lab, plan Plan) Record {
 	var log strings.Builder
-	fmt.Fprintf(&log, "the same faults again: go test -tags soak ./internal/test/lab -timeout 0 %s\n", replayFlags(t.Name(), faults, cfg.Seed))
-	out, err := l.Run(t.Context(), NewPlan(cfg.Seed, faults, kinds), func(format string, args ...any) { fmt.Fprintf(&log, format+"\n", args...) })
+	out, err := l.Run(t.Context(), plan, func(format string, args ...any) { fmt.Fprintf(&log, format+"\n", args...) })
 	if err != nil {
 		t.Error(err)
 	}

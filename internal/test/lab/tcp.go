@@ -57,6 +57,9 @@ func (s segment) has(flag byte) bool { return s.tcp[13]&flag != 0 }
 // dials says that the segment asks for a connection.
 func (s segment) dials() bool { return s.has(flagSYN) && !s.has(flagACK) }
 
+// accepts says that the segment answers a dial.
+func (s segment) accepts() bool { return s.has(flagSYN) && s.has(flagACK) }
+
 // connection is two addresses and two ports, as its segments in one direction
 // have them.
 type connection [12]byte
