@@ -217,11 +217,12 @@ type LeaseEnd struct {
 	// to Time.
 	OverlapSince time.Time `json:"overlap_since,omitzero"`
 
-	serverCause // with ReasonDisconnected; a hint for "highlander status" and the page
+	// With ReasonDisconnected, this is a hint for "highlander status" and the page.
+	serverCause //nolint:unused // package servererr uses it through an interface
 }
 
 // serverCause is an alias, so that the embedded field is not exported.
-type serverCause = servererr.Note
+type serverCause = servererr.Note //nolint:unused // see LeaseEnd
 
 // Reason says why a lease has ended. Later releases may add values.
 type Reason string

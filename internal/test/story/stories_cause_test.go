@@ -30,7 +30,7 @@ func TestStatusAndMessagesGiveTheCauseOfAnOutage(t *testing.T) {
 					t.Errorf("no message says %q", c.message)
 				}
 				end := last(j.Snapshots)
-				for _, shown := range []string{fmt.Sprint(end.problems()), fmt.Sprint(problems.NewsOf(end.Report.IDs))} {
+				for _, shown := range []string{fmt.Sprint(end.problems()), fmt.Sprint(problems.NewsOf(end.IDs))} {
 					if !strings.Contains(shown, c.status) {
 						t.Errorf("status shows %s, want %q", shown, c.status)
 					}
