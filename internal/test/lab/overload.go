@@ -143,10 +143,7 @@ func (c *checker) loginsBounded(f Fault, span Span) {
 
 func (c *checker) loginLimit(f Fault, node string) int {
 	isHolder := slices.ContainsFunc(c.children, func(l *life) bool { return l.start.Name() == node && l.lived(c.End).has(f.From) })
-	switch {
-	case isHolder && c.IsBusy && f.Kind == FullServer: // each short stall makes it ask for a spare connection
-		return 2 * maxLogins
-	case isHolder && c.HolderRedials && f.Kind == FreezeServer:
+	if isHolder && c.HolderRedials && f.Kind == FreezeServer {
 		return maxLogins + int(min(f.length(), c.TTL)/time.Second)
 	}
 	return maxLogins
