@@ -28,6 +28,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"highlander/internal/connect/redial"
+	"highlander/internal/connect/servererr"
 	"highlander/store"
 )
 
@@ -132,6 +133,8 @@ func (s *redisStore) Swap(ctx context.Context, records ...store.Record) error {
 		return errNewRun
 	case errors.Is(err, redis.ErrClosed) && to.endWatch != nil:
 		return redial.Unreachable(fmt.Errorf("the connection was given up, and Watch has not begun on a new one: %w", err))
+	case errors.Is(err, errHandshake) && isClosed(err) && !to.disconnected:
+		return servererr.Mark(fmt.Errorf("%w: the server closes only new connections, so it has probably reached maxclients", err), servererr.Full)
 	case isTimeout(err) && to.client.isProgramClient():
 		to.client.silent.Store(true) // see writeTarget
 	case err != nil:
