@@ -30,9 +30,11 @@ select $queues where exists (select from (values $expected) as c(key, revision)
 	where c.revision = coalesce((select r.$revision from $schema.records r where r.key = c.key), ''));
 `
 
-	// Standbys first queue among themselves, so that a holder waits for at most one of them. CASE fixes the order.
+	// Standbys first queue among themselves, so that a holder waits for at most one of them. Resting nodes do
+	// the same before they join the standbys. CASE fixes the order.
 	writerQueue  = `pg_advisory_xact_lock(hashtextextended($channel, 0))`
 	standbyQueue = `case when pg_advisory_xact_lock(hashtextextended($channel, 1)) is not null then ` + writerQueue + ` end`
+	restingQueue = `case when pg_advisory_xact_lock(hashtextextended($channel, 2)) is not null then ` + standbyQueue + ` end`
 
 	// Nothing is written to an unexpected server or table; the watch reports why.
 	swapRecords = `with change as materialized (select * from (values $records) as c(key, revision, value)
@@ -150,7 +152,9 @@ func (t *table) write(ctx context.Context, c conn, server string, records []stor
 		isExpectedServer = t.sql("$identity = $server", "$server", quote(server))
 	}
 	queues := writerQueue
-	if hooks.IsStandby(ctx) {
+	if hooks.IsResting(ctx) {
+		queues = restingQueue
+	} else if hooks.IsStandby(ctx) {
 		queues = standbyQueue
 	}
 	sql := t.transaction(ctx, t.sql(awaitTurn+swapRecords, "$lockTimeout", strconv.FormatInt(lockTimeout(t.ttl), 10), "$queues", t.sql(queues),
