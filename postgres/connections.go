@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"highlander/internal/connect/redial"
@@ -15,6 +16,10 @@ type connections struct {
 	slow   *redial.SlowConns[conn]
 	spare  *slot
 
+	// The spare connection must not take the login for which reconnect waits.
+	reconnecting atomic.Int32
+	cancelSpare  atomic.Pointer[context.CancelFunc]
+
 	// isPoolFull reports whether a login has to wait for a place in the program's pool. It may be nil.
 	isPoolFull func() bool
 }
@@ -25,6 +30,12 @@ func newConnections(connect func(context.Context) (conn, error), ttl time.Durati
 
 // reconnect returns a new connection, or an earlier one if that answers first.
 func (cs *connections) reconnect(ctx context.Context) (conn, error) {
+	cs.reconnecting.Add(1)
+	defer cs.reconnecting.Add(-1)
+	if cancel := cs.cancelSpare.Load(); cancel != nil {
+		(*cancel)()
+	}
+
 	if c := cs.spare.takeIdle(); c != nil { // it may lead to a former primary too
 		cs.keep(c)
 	}
@@ -43,8 +54,17 @@ func (cs *connections) keep(c conn) {
 
 // offerSpare is [sqlstore.OfferSpare]. Whoever receives the connection must call use with cs.spare.
 func (cs *connections) offerSpare(ctx context.Context) (_ <-chan conn, stop func()) {
-	acquire := func(ctx context.Context) (conn, error) { return cs.spare.acquire(ctx, cs.logins.Take) }
+	acquire := func(ctx context.Context) (conn, error) { return cs.spare.acquire(ctx, cs.openSpare) }
 	return sqlstore.OfferSpare(ctx, cs.ttl, cs.slow, acquire, cs.spare.release)
+}
+
+func (cs *connections) openSpare(ctx context.Context) (conn, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if cs.cancelSpare.Store(&cancel); cs.reconnecting.Load() > 0 {
+		cancel()
+	}
+	return cs.logins.Take(ctx)
 }
 
 // use calls f with c, which the caller has received from a slot, and releases the slot. If c is nil,

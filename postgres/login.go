@@ -19,7 +19,7 @@ import (
 // A step of a login that takes longer than its patience goes on, and a second login begins beside it.
 const (
 	// authenticationPatience is for a proxy that accepts a connection and has no server for it.
-	authenticationPatience = 4 * time.Second
+	authenticationPatience = 2*time.Second - redial.Prompt
 
 	// handshakePatience applies once the server has begun to authenticate. It is only slow then.
 	handshakePatience = 15 * time.Second

@@ -89,7 +89,7 @@ func TestOutdatedWriteCostsNoCommit(t *testing.T) {
 	must(t, a.Swap(ctx, record))
 }
 
-func TestHolderWaitsForOnlyOneStandby(t *testing.T) {
+func TestHoldersCommitFirstAndRestingNodesLast(t *testing.T) {
 	t.Parallel()
 	server, schema := sharedServer(t), newSchema()
 	adminExec(t, server, "set role app;"+postgres.Schema(schema))
@@ -99,7 +99,7 @@ func TestHolderWaitsForOnlyOneStandby(t *testing.T) {
 	must(t, err)
 
 	var writes errgroup.Group
-	for i, role := range []hooks.Role{hooks.Standby, hooks.Standby, hooks.Resting, hooks.Holding} {
+	for i, role := range []hooks.Role{hooks.Resting, hooks.Resting, hooks.Standby, hooks.Holding} {
 		s := openStore(t, inSchema(server.URL(), schema)+"&ttl=10m&poll=1s&application_name=queued")
 		ctx := hooks.WithRole(t.Context(), func() hooks.Role { return role })
 		writes.Go(func() error { return s.Swap(ctx, store.Record{Key: fmt.Sprint("id/", i), Value: fmt.Sprint(i)}) })
@@ -109,7 +109,14 @@ func TestHolderWaitsForOnlyOneStandby(t *testing.T) {
 	}
 	must(t, ahead.Close(t.Context()))
 	must(t, writes.Wait())
-	if order := admin[string](t, server, "select string_agg(value, '' order by age(xmin) desc) from "+pgx.Identifier{schema, "records"}.Sanitize()); order != "0312" {
-		t.Errorf("the order of the writes is %s, want 0312", order)
+	if order := admin[string](t, server, "select string_agg(value, '' order by age(xmin) desc) from "+pgx.Identifier{schema, "records"}.Sanitize()); order != "0321" {
+		t.Errorf("the order of the writes is %s, want 0321", order)
 	}
+}
+
+func TestWritesOfANodeDoNotQueueUpWhileItsWatchReconnects(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(hooks.WithRole(t.Context(), func() hooks.Role { return hooks.Standby }), patience)
+	defer cancel()
+	wantLine(t, openStore(t, "postgres://app@"+silentHost(t)+"/app").Swap(ctx, store.Record{Key: "id/a", Value: "1"}), "wait for a connection")
 }

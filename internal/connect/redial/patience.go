@@ -16,7 +16,7 @@ const (
 	// HandshakePatience is a holder's patience with a server whose logins are cheap.
 	HandshakePatience = 900 * time.Millisecond
 
-	standbyPatience = 8*time.Second - Prompt
+	standbyPatience = 8500*time.Millisecond - Prompt
 	restingPatience = 12*time.Second - Prompt
 )
 

@@ -177,7 +177,11 @@ func traceDials(ctx context.Context, progress *redial.Progress, keep func() bool
 				lookup = func(ctx context.Context) ([]string, error) { return net.DefaultResolver.LookupHost(ctx, *host) }
 			}
 			keep() // its caller may give up before the patience is over
-			progress.ConnectedWithVeto(address, lookup, loginPatience, keep)
+			patience := loginPatience
+			if progress.Attempt == 0 {
+				patience -= time.Second // in time for a child with the default TTL
+			}
+			progress.ConnectedWithVeto(address, lookup, patience, keep)
 		},
 	})
 }

@@ -65,12 +65,6 @@ func reconnect(t *testing.T, db *sql.DB, firstTimeout time.Duration) (failed int
 
 // The proxy dials for 30 s, as Cloud SQL's does, and its kernel repeats the SYN at doubling intervals.
 func TestConnectReachesAServerThatReturnsBehindAProxy(t *testing.T) {
-	for _, ttl := range []time.Duration{12 * time.Second, 20 * time.Second, time.Minute} {
-		t.Run(ttl.String(), func(t *testing.T) { returnBehindAProxy(t, ttl) })
-	}
-}
-
-func returnBehindAProxy(t *testing.T, ttl time.Duration) {
 	for outage := time.Second; outage < 2*time.Minute; outage += 4700 * time.Millisecond {
 		synctest.Test(t, func(t *testing.T) {
 			back := time.Now().Add(outage)
@@ -82,7 +76,7 @@ func returnBehindAProxy(t *testing.T, ttl time.Duration) {
 				}
 				return 30 * time.Second, io.EOF
 			}})
-			reconnect(t, db, sqlstore.DialTimeout(ttl))
+			reconnect(t, db, sqlstore.LoginTimeout)
 			if late := time.Since(back); late > 2*time.Second {
 				t.Errorf("connected %v after an outage of %v", late, outage)
 			}

@@ -2,6 +2,7 @@ package sqlstore
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"highlander/internal/connect/redial"
@@ -36,10 +37,10 @@ func OfferSpare[C any](ctx context.Context, ttl time.Duration, slow *redial.Slow
 			release(conn)
 		}
 	})
-	return offered, func() {
+	return offered, sync.OnceFunc(func() {
 		cancel()
 		if !timer.Stop() {
 			<-done
 		}
-	}
+	})
 }
