@@ -35,6 +35,13 @@ func familyCPUTime(pid int) (time.Duration, error) {
 	return sum, nil
 }
 
+func childPIDs(pid int) (pids []int) {
+	for _, child := range proc.Children(pid) {
+		pids = append(pids, child.PID)
+	}
+	return pids
+}
+
 // processClock returns the CPU time of a process, or 0 if it is gone.
 func processClock(pid int) time.Duration {
 	var used unix.Timespec

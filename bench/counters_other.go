@@ -9,3 +9,4 @@ import (
 
 func familyCPUTime(int) (time.Duration, error) { return 0, errors.ErrUnsupported }
 func countSocketBytes() (socketBytes, error)   { return nil, errors.ErrUnsupported }
+func childPIDs(int) []int                      { return nil }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"highlander/internal/fleet"
-	"highlander/internal/sys/proc"
 	"highlander/internal/test/cgroups"
 )
 
@@ -165,8 +164,8 @@ func (t *slowTrial) overload() (_ string, err error) {
 		if err := limit.Add(pid); err != nil {
 			return "", err
 		}
-		for _, child := range proc.Children(pid) {
-			_ = limit.Add(child.PID) // it may have ended
+		for _, child := range childPIDs(pid) {
+			_ = limit.Add(child) // it may have ended
 		}
 	}
 
