@@ -88,3 +88,21 @@ func TestFirstWatchHasTimeForADistantServer(t *testing.T) {
 		}
 	})
 }
+
+func TestObserverDoesNotReportOldRecordsOfAHungServer(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		holder, observer := b.node("holder"), b.node("observer")
+		b.acquire(holder, "id")
+		if _, err := observer.Inspect(b.Context()); err != nil {
+			b.Fatal(err)
+		}
+		time.Sleep(5 * time.Second)
+		defer b.server.Hang()()
+		for range 50 {
+			time.Sleep(100 * time.Millisecond)
+			if report, err := observer.Inspect(b.Context()); err == nil && report.Pause.Cause != "" {
+				b.Fatalf("the report says %q", report.Pause.Cause)
+			}
+		}
+	})
+}

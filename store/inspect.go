@@ -119,6 +119,10 @@ func (c *Cluster) testWrite(ctx context.Context) error {
 	case errors.Is(err, fs.ErrPermission):
 		denied = true
 	case err != nil && writing.Err() != nil && servererr.CauseOf(err) == "":
+		// The server is slow only if it still answers the watch. Otherwise the records are out of date.
+		if err := c.ask(ctx, func() {}); err != nil {
+			return err
+		}
 		err = fmt.Errorf("a write %w after %v", context.DeadlineExceeded, timeout)
 	}
 	return c.call(func() {

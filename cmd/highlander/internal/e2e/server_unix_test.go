@@ -176,7 +176,7 @@ func TestCommandEndsWithALeaseThatTheServerDoesNotRenew(t *testing.T) {
 		if got := late.stderr.all(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "no answer within") {
 			t.Errorf("it says %q", got)
 		}
-		watch.stderr.next("no answer within", "trying again")
+		watch.stderr.next("trying again")
 		shown := watch.stdout.count("hello")
 		must(t, s.Thaw())
 		pollUntil(t, "status --watch to go on", func() bool { return watch.stdout.count("hello") > shown })
