@@ -45,12 +45,13 @@ func TestSlowServerStopsNoChild(t *testing.T) {
 	})
 }
 
+// The bound is for the default time to stop. A holder repeats its login for as long as its child runs.
 func TestFrozenServerGetsFewLogins(t *testing.T) {
 	suite.NeedSoak(t)
 	t.Parallel()
 	onServers(t, func(t *testing.T, server ServerConfig) {
 		server.Nodes = 1 // so that no member of etcd is left to answer
-		runAlone(t, newDefaultLab(t, server, time.Second), Planned{Kind: FreezeServer, For: 30 * time.Second})
+		runAlone(t, newDefaultLab(t, server, 5*time.Second), Planned{Kind: FreezeServer, For: 30 * time.Second})
 	})
 }
 
