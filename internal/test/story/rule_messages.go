@@ -144,6 +144,7 @@ func (c messagesRule) checkOutageMessages(id string) {
 
 // checkNewcomersReport requires one message from each process that has started early in an outage.
 // Without its quorum, an embedded node tells --on-failure that the id has no holder.
+// In a [Block], a new process can read the cluster, and leaves the message to the last holder.
 func (c messagesRule) checkNewcomersReport(id string, o *Outage) {
 	sent := filter(c.Messages, func(m *Message) bool {
 		isOfOutage := m.isOfOutage() || c.cluster.Kind == Embedded && m.Kind == problems.NoHolder
@@ -152,7 +153,7 @@ func (c messagesRule) checkNewcomersReport(id string, o *Outage) {
 	for _, p := range c.Processes {
 		unreached := Span{p.From, p.From + reportAfter + messageDelay}
 		own := filter(sent, func(m *Message) bool { return m.Process == p })
-		if o.Only == nil && p.From > o.From && o.covers(unreached) && p.serving().covers(unreached) && len(own) != 1 {
+		if o.Only == nil && o.Cause == "" && p.From > o.From && o.covers(unreached) && p.serving().covers(unreached) && len(own) != 1 {
 			c.failf(id, o.To, "%v has started in the outage, and reports it %d times", p, len(own))
 		}
 	}
