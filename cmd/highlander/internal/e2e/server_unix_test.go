@@ -176,7 +176,10 @@ func TestCommandEndsWithALeaseThatTheServerDoesNotRenew(t *testing.T) {
 		if got := late.stderr.all(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "no answer within") {
 			t.Errorf("it says %q", got)
 		}
-		watch.stderr.next("trying again")
+		// The store's own time-out may come before that of status.
+		if got := watch.stderr.next("trying again"); !strings.Contains(got, "answer") && !strings.Contains(got, "timed out") {
+			t.Errorf("status --watch says %q", got)
+		}
 		shown := watch.stdout.count("hello")
 		must(t, s.Thaw())
 		pollUntil(t, "status --watch to go on", func() bool { return watch.stdout.count("hello") > shown })
