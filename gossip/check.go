@@ -67,7 +67,7 @@ func (a *agent) startCheck(p coordinator.Peer) {
 			delete(a.checks, p.Name) // before meet, which may be slow: without further checks the node would be given up
 			if err == nil {
 				a.node.Heard(s.peer.From, s.peer.Clock)
-				a.node.Answered(p.Name, ck.askedAt)
+				a.node.Answered(p.Name, ck.askedAt, false)
 			}
 			a.noteFailure(p.Name, err)
 		})
@@ -85,6 +85,13 @@ func (a *agent) noteFailure(name string, err error) {
 	case bySibling, errors.Is(err, errPortRefuses):
 		a.node.Refused(name, bySibling)
 	}
+}
+
+// shuns reports whether this node must not answer the checks of the named node: see coordinator.Node.Shuns.
+func (a *agent) shuns(name string) bool {
+	var isShunned atomic.Bool
+	a.do(func() { isShunned.Store(a.node.Shuns(name)) })
+	return isShunned.Load()
 }
 
 // noteReach remembers whether a node could be reached. One that only does not answer is slow.

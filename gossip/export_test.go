@@ -6,6 +6,8 @@ import (
 	"net"
 	"syscall"
 	"time"
+
+	"highlander/gossip/internal/coordinator"
 )
 
 const (
@@ -94,6 +96,12 @@ func (refusedPackets) Write([]byte) (int, error) { return 0, syscall.ECONNREFUSE
 func (c *Cluster) Reconnect() {
 	addr := c.Addr()
 	c.agent.do(func() { c.agent.node.SetAddr(addr) })
+}
+
+// Shun makes c act as if its coordinator had told it to shun node.
+func (c *Cluster) Shun(node *Cluster) {
+	report := &coordinator.Contacts{Nodes: []coordinator.Contact{{Name: node.name, Shun: true}}}
+	c.agent.do(func() { c.agent.node.Receive(c.agent.node.Upstream(), coordinator.Message{Contacts: report}) })
 }
 
 // LookForLost does what the search does for a lost node.

@@ -176,7 +176,9 @@ func (c *Cluster) take(s *stream) (func(*stream), error) {
 			c.admit()
 		}
 	case forChecking:
-		c.agent.heard(g)
+		if c.agent.heard(g); c.agent.shuns(g.From.Name) {
+			return nil, fmt.Errorf("the coordinator of %s cannot reach %s", c.name, g.From.Name)
+		}
 	case forMemberlist:
 		if c.isApart() { // the sender has greeted the previous process on this port
 			return nil, errEnded

@@ -28,6 +28,7 @@ type link struct {
 	agent  *agent
 	stream coordinator.Stream
 	ended  chan struct{} // closed when nothing more is sent
+	peer   string        // the name of the other end; set by serve
 	hungUp bool          // see coordinator.Node.HungUp; set by serve
 
 	warnings atomic.Pointer[nodeWarnings] // of the other end, from its last heartbeat
@@ -85,6 +86,7 @@ func (l *link) serve(conn *stream) {
 		conn.Close()
 		return
 	}
+	l.peer = conn.peer.From.Name
 	var writing sync.WaitGroup
 	var writeErr error
 	writing.Go(func() { writeErr = l.write(conn) })
@@ -252,7 +254,7 @@ func (l *link) end() {
 	l.agent.do(func() {
 		delete(l.agent.links, l.stream)
 		if l.hungUp {
-			l.agent.node.HungUp(l.stream)
+			l.agent.node.HungUp(l.peer)
 		}
 		l.agent.node.Closed(l.stream)
 	})

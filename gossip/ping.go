@@ -15,6 +15,10 @@ type ping struct {
 	Kind     pingKind
 	From, To string
 	SentAt   time.Duration // of the request, by the boottime of the node that has asked
+
+	// Starved is true if the node that has asked was starved. An answer repeats it to say that the answering node
+	// allows for that, which release 0.7 and earlier do not.
+	Starved bool `json:",omitempty"`
 }
 
 type pingKind string
@@ -43,11 +47,11 @@ func (c *Cluster) receivePing(packet []byte) {
 	a.post(func() {
 		switch p.Kind {
 		case pingRequest:
-			if sender, answer := a.node.Pinged(p.From); answer {
-				c.sendPing(sender, ping{Kind: pingAnswer, SentAt: p.SentAt})
+			if sender, answer := a.node.Pinged(p.From, p.Starved); answer {
+				c.sendPing(sender, ping{Kind: pingAnswer, SentAt: p.SentAt, Starved: p.Starved})
 			}
 		case pingAnswer:
-			a.node.Answered(p.From, p.SentAt)
+			a.node.Answered(p.From, p.SentAt, p.Starved)
 		case pingGoodbye:
 			a.node.Leaving(p.From)
 		}

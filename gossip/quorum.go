@@ -43,7 +43,7 @@ func (a *agent) carryOutQuorum(r coordinator.Ready) {
 	a.lapseAt.Store(int64(a.node.LeasesLapseAt()))
 
 	for _, p := range r.Ping {
-		a.c.sendPing(p, ping{Kind: pingRequest, SentAt: a.turnBegan})
+		a.c.sendPing(p, ping{Kind: pingRequest, SentAt: a.turnBegan, Starved: a.node.IsStarved()})
 	}
 }
 

@@ -55,6 +55,21 @@ func TestLeaseEndsWithTheQuorumBeforeTheNextBegins(t *testing.T) {
 	w.awaitLog("free ids wait until", 1)
 }
 
+// The answer to a check would count for the quorum of the shunned node.
+func TestShunnedNodeGetsNoAnswerToItsCheck(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.config.Quorum = 2
+	nodes := w.cluster(3)
+	for end := time.Now().Add(patience); time.Now().Before(end); { // the coordinator's next report ends the shunning
+		nodes[1].Shun(nodes[2])
+		if isReached, _ := nodes[2].Reach(nodes[1]); !isReached {
+			return
+		}
+	}
+	t.Error("the checks are answered")
+}
+
 func TestLookPrefersTheSideWithTheQuorum(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -32,9 +32,8 @@ type contact struct {
 	acceptedAt    time.Duration // when a check of the peer was last seen to be connected but unanswered
 	lastMessageAt time.Duration // when the peer's last message arrived on a stream; zero if none has
 
-	// hungUp is true if the peer's kernel has closed its stream (see Node.HungUp). The next greeting or
-	// message from the peer clears it.
-	hungUp bool
+	starvedPingAt time.Duration // when this node last answered a ping that the peer sent while it was starved
+	hungUpAt      time.Duration // see Node.HungUp
 
 	// When this node last checked and pinged the peer.
 	checkedAt time.Duration // zero allows the next check at once
@@ -49,6 +48,7 @@ func newContact(now time.Duration) contact {
 	return contact{
 		answerDueSince: now, claimsDueSince: now,
 		contactAt: longAgo, reachedAt: longAgo, acceptedAt: longAgo, pingedAt: longAgo, slowAt: longAgo,
+		starvedPingAt: longAgo, hungUpAt: longAgo,
 	}
 }
 
@@ -58,7 +58,11 @@ func (c *contact) resetClaimsTimer(now time.Duration) { c.claimsDueSince = now }
 
 func (c *contact) resetCheckTimer() { c.checkedAt = 0 }
 
-func (c *contact) noteContact(now time.Duration) { c.contactAt = now }
+func (c *contact) notePing(isStarved bool, now time.Duration) {
+	if c.contactAt = now; isStarved {
+		c.starvedPingAt = now
+	}
+}
 
 func (c *contact) noteAnswer(askedAt, now time.Duration) {
 	c.contactAt, c.reachedAt = now, max(c.reachedAt, askedAt)
@@ -73,16 +77,15 @@ func (c *contact) inheritAnswer(sibling *contact) {
 func (c *contact) noteAccepted(now time.Duration) { c.acceptedAt = now }
 
 // noteHeard records that a greeting or a message has arrived from the peer.
-func (c *contact) noteHeard(now time.Duration) {
-	c.contactAt, c.answerDueSince, c.hungUp = now, now, false
-}
+func (c *contact) noteHeard(now time.Duration) { c.contactAt, c.answerDueSince = now, now }
 
 func (c *contact) noteMessage(now time.Duration) {
 	c.noteHeard(now)
 	c.lastMessageAt = now
 }
 
-func (c *contact) noteHungUp() { c.hungUp = true }
+// noteHungUp also allows a check at once, because the peer's port may have refused before the hang-up arrived.
+func (c *contact) noteHungUp(now time.Duration) { c.hungUpAt, c.checkedAt = now, 0 }
 
 // tryPing limits the pings to a peer to four a second. It reports whether a ping may be sent now, and if so
 // records the time.
@@ -157,14 +160,29 @@ func (d *detector) probe(host siblings, rank int, now time.Duration) (ping, chec
 // have been delayed in the network.
 //
 // A starved node may read an answer seconds after sending the ping. If it counted from askedAt, the answer would
-// be nearly too old already, and the node could lose its quorum although its peers are healthy. So on a starved
-// node the result is now, unless the answer took a whole time-out or longer. The price is that the node's leases
-// may lapse late, by as long as the answer took.
-func (d *detector) answerTime(askedAt, now time.Duration) time.Duration {
-	if d.isStarved(now) && now-askedAt < d.timeout {
+// be nearly too old already, and the node could lose its quorum although its peers are healthy. So a starved node
+// says so in its pings, and the result is then now, unless the answer took a whole time-out or longer. The peer
+// allows for that extra time-out (see outsiders.lastAnswer).
+func (d *detector) answerTime(askedAt time.Duration, wasStarved bool, now time.Duration) time.Duration {
+	if wasStarved && now-askedAt < d.timeout {
 		return now
 	}
 	return askedAt
+}
+
+// hasHungUp reports whether p has hung up, and has shown no sign of life since. Its last messages may be read
+// a little after the hang-up, because they arrive on another connection.
+func (d *detector) hasHungUp(p *peer) bool {
+	c := &p.contact
+	return c.hungUpAt != longAgo && c.contactAt < c.hungUpAt+d.timeout/4
+}
+
+// mayHaveMissedMessages reports whether p, which this node has followed, may have sent it messages that never
+// arrived. That is ruled out only if p's stream has worked until its end, and this node has just seen that end.
+func (d *detector) mayHaveMissedMessages(p *peer, now time.Duration) bool {
+	at := p.contact.lastMessageAt
+	hasSeenEnd := (p.left || d.hasHungUp(p)) && now-at < d.timeout/4
+	return at != 0 && !hasSeenEnd
 }
 
 // updateSlow recomputes whether p is slow. report is true if the caller must add p to Ready.Slow; p is reported

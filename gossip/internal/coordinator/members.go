@@ -266,18 +266,20 @@ func (m *members) lastContact(p *peer) time.Duration {
 	return at
 }
 
-// mayHaveLivedUntil is called when this node learns that the named node has ended. It returns the time until
-// which that node is assumed to have answered the pings of outsiders. Each answer extends an outsider's leases,
-// so a later time makes grants wait longer. The exact time of the end is unknown, so the result is normally now.
-func (m *members) mayHaveLivedUntil(name string, now time.Duration) time.Duration {
-	if p := m.find(name); p != nil && p.presence == rumored && !m.isCoordinator() {
-		// A follower waits one time-out before it checks a rumored peer, so it learns of p's end late. Returning
-		// now would delay grants needlessly. An earlier time is safe, because the coordinator makes its own
-		// estimate: it checks p at once, does not grant ids while it waits for p's claims, and uses the time at
-		// which it finds that p has ended.
-		return p.arrivedAt
+// remembersSince returns the time since which the nodes of a host can report whom they have answered.
+func (m *members) remembersSince(host siblings) time.Duration {
+	since, silentSince := never, longAgo
+	for _, p := range host {
+		since = min(since, p.arrivedAt)
+
+		// A slow node cannot report, so assume that it has answered any node until its last contact. It may also
+		// be cut off and only look slow, because a proxy accepts its connections, and go on answering. But one
+		// time-out later this node has either lost its quorum, or has a quorum without the slow node.
+		if m.awaitsClaims(p) {
+			silentSince = max(silentSince, m.lastContact(p))
+		}
 	}
-	return now
+	return max(since, silentSince)
 }
 
 // rankOnHost returns how many older nodes run on this node's host.

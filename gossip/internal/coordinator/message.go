@@ -132,7 +132,7 @@ type Contacts struct {
 
 	// CompleteSince is the cluster time since which the sender's side has known every node that could still
 	// extend its leases. Before that time, an unknown node may have reached a quorum on the other side of a
-	// netsplit. CompleteSince is zero if the sender has not determined that time yet.
+	// netsplit. CompleteSince is zero unless the sender's side is settled (see outsiders).
 	CompleteSince int64
 }
 
@@ -142,6 +142,8 @@ type Contact struct {
 	At         int64 // in cluster time
 	Missing    bool  // the node has been timed out, by the sender or by another node on the sender's side
 	HasLapsed  bool  // the coordinator has confirmed that the node's leases have lapsed
+
+	Shun bool // from the coordinator: do not answer the node's pings and checks; release 0.7 and earlier still do
 }
 
 // find returns the Contact for the named node, or the zero Contact. r may be nil.

@@ -59,7 +59,7 @@ type profile struct {
 	together                                         bool    // all start at once and join the first
 	lasting                                          bool    // one link is broken for good
 	never                                            bool    // there must never be a second holder
-	quorum                                           bool    // the quorum is a majority of the hosts, so only a frozen holder excuses a second holder
+	quorum                                           bool    // the quorum is a majority of the hosts, so only an expired lease excuses a second holder
 	avoidable                                        float64 // limit: second holders per 100 runs that could have been avoided
 	smaller                                          float64 // limit: share of splits after which the smaller side's holder stays
 }
@@ -285,6 +285,10 @@ func (r *run) granted(p *process, c Claim) {
 	if l == nil || l.number != c.Number {
 		return
 	}
+	if p.node.claims.hasLapsed(c.Number) && !l.has { // no child starts
+		r.after(0, func() { p.run(func() { r.release(p, c.ID) }) })
+		return
+	}
 	others := slices.DeleteFunc(r.holders(c.ID), func(q *process) bool { return q == p })
 	r.logf("%s has %s, token %d, beside %s", p.name, c.ID, c.Token, names(others))
 	if c.Token <= r.top[c.ID] && len(others) == 0 && len(p.sees) > 0 && (r.never || r.calm()) {
@@ -319,8 +323,8 @@ func (r *run) overlap(p *process, id string, others []*process) {
 		r.avoidable++
 		r.logf("THIS COULD BE AVOIDED")
 	}
-	isAwake := func(q *process) bool { return !q.frozen && r.now-q.woke > r.stopWithin }
-	if r.never || r.calm() || (r.profile.quorum && slices.ContainsFunc(others, isAwake)) {
+	isUnexpired := func(q *process) bool { return r.now < r.expiry(q, q.wants[id].number) }
+	if r.never || r.calm() || (r.profile.quorum && slices.ContainsFunc(others, isUnexpired)) {
 		r.violation(ruleOneHolder, "%s was given %s, which %s has", p.name, id, names(others))
 	}
 }
@@ -337,10 +341,20 @@ func (r *run) release(p *process, id string) {
 	r.after(r.upTo(3*sec), func() { p.run(func() { r.want(p, id) }) })
 }
 
-// stopChild releases a lease that has lapsed, at the latest when it expires.
-func (r *run) stopChild(p *process, c Claim) {
+// expiry returns what Lease.Expires says about a lease with a quorum. Only a frozen node holds it for longer.
+func (r *run) expiry(p *process, number uint64) time.Duration {
+	if expiry, hasLapsed := p.node.claims.expiries[number]; hasLapsed {
+		return expiry
+	}
+	return p.node.LeasesLapseAt() + r.stopWithin
+}
+
+func (r *run) stopChild(p *process, c Claim) { r.stopChildAfter(p, c, r.upTo(2*r.stopWithin)) }
+
+// stopChildAfter releases a lease that has lapsed, at the latest when it expires.
+func (r *run) stopChildAfter(p *process, c Claim, takes time.Duration) {
 	l := p.wants[c.ID]
-	r.after(min(r.upTo(2*r.stopWithin), r.stopWithin), func() {
+	r.after(min(takes, r.expiry(p, c.Number)-r.now), func() {
 		p.run(func() {
 			if p.wants[c.ID] == l {
 				r.release(p, c.ID)

@@ -84,7 +84,10 @@ func (h *traceHash) add(v reflect.Value) {
 		}
 	case reflect.Struct:
 		for i := range v.NumField() {
-			h.add(v.Field(i))
+			if !v.Field(i).IsZero() { // a new field that is unused leaves the hash alone
+				h.add(reflect.ValueOf(v.Type().Field(i).Name))
+				h.add(v.Field(i))
+			}
 		}
 	case reflect.Slice:
 		h.mix(uint64(v.Len()))

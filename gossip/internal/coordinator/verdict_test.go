@@ -13,6 +13,7 @@ import (
 // The properties that the simulations check. Every violation names the property that it breaks.
 var (
 	ruleOneHolder = suite.Rule{Kind: suite.Safety, Name: "one holder"}
+	ruleSole      = suite.Rule{Kind: suite.Safety, Name: "with a quorum, one coordinator grants"}
 	ruleTokens    = suite.Rule{Kind: suite.Safety, Name: "tokens grow"}
 	ruleSaves     = suite.Rule{Kind: suite.Safety, Name: "a holder can save, and no confirmed save is lost"}
 	ruleNoPanic   = suite.Rule{Kind: suite.Safety, Name: "no panic"}

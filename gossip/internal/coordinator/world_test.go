@@ -75,6 +75,10 @@ type process struct {
 	basic  bool // it runs the first release, as far as other nodes can tell
 	noJobs bool // likewise release 0.2
 
+	// How its peers learn of its end: see end.close.
+	hasUnreadData  bool // its kernel resets its streams
+	lacksLifelines bool // they were not open yet, or something stands between the processes
+
 	exhausted bool                     // it has no file descriptors: it neither opens nor accepts streams
 	backlog   []func()                 // connections that it accepts when it has descriptors again
 	awaits    map[string]int           // checks that a machine has accepted and its node has not answered, by node
@@ -402,12 +406,15 @@ func (p *process) check(to Peer) {
 				delete(p.awaits, q.name)
 			}
 			q.input(func() { q.node.Heard(p.node.members.self.Peer, p.node.Clock()) })
+			if q.node.Shuns(p.name) {
+				return
+			}
 			answer, clock := q.node.members.self.Peer, q.node.Clock()
 			p.w.after(p.w.delay(), func() {
 				p.run(func() {
 					p.input(func() {
 						p.node.Heard(answer, clock)
-						p.node.Answered(answer.Name, askedAt)
+						p.node.Answered(answer.Name, askedAt, false)
 					})
 				})
 			})
@@ -417,10 +424,10 @@ func (p *process) check(to Peer) {
 
 // ping sends a packet to a node, which answers if it takes the sender for a member.
 func (p *process) ping(to Peer) {
-	askedAt := p.w.now
+	askedAt, isStarved := p.w.now, p.node.IsStarved()
 	p.sendPacket(to, func(q *process) {
-		if sender, answer := q.node.Pinged(p.name); answer {
-			q.sendPacket(sender, func(*process) { p.node.Answered(q.name, askedAt) })
+		if sender, answer := q.node.Pinged(p.name, isStarved); answer {
+			q.sendPacket(sender, func(*process) { p.node.Answered(q.name, askedAt, isStarved) })
 		}
 	})
 }
@@ -485,19 +492,32 @@ func (e *end) arrive() {
 	}
 }
 
-// close ends the stream. The other end receives all messages first.
+// close ends the stream. The other end receives all messages first, unless the kernel resets the stream.
 func (e *end) close() {
+	p := e.owner
 	e.closed = true
-	delete(e.owner.ends, e.stream)
-	byKernel := !e.owner.alive
+	delete(p.ends, e.stream)
+	if p.hasUnreadData {
+		e.queue = nil
+	}
+	if !p.alive {
+		e.hangUp()
+	}
 	e.deliver(func(q *process, s Stream) {
-		if byKernel {
-			q.node.HungUp(s)
-		}
 		e.other.closed = true
 		delete(q.ends, s)
 		q.node.Closed(s)
 	})
+}
+
+// hangUp closes the lifeline beside the stream of a process that has died. That may arrive before or after the
+// end of the stream.
+func (e *end) hangUp() {
+	p, q, w := e.owner, e.other.owner, e.owner.w
+	if w.quorum <= 1 || w.proxy || p.lacksLifelines || q == nil || !w.reach(p.host, q.host) {
+		return
+	}
+	w.after(w.delay(), func() { q.run(func() { q.input(func() { q.node.HungUp(p.name) }) }) })
 }
 
 // resetStreams resets some streams of p, which may be nil.

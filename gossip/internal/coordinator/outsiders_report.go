@@ -1,0 +1,89 @@
+package coordinator
+
+import "time"
+
+// This file contains what the nodes tell each other about the outsiders: see Contacts.
+
+// report returns this node's knowledge of the outsiders, to be sent to another node.
+func (out *outsiders) report(m *members, q *quorum, clk clock) *Contacts {
+	r := &Contacts{}
+	for _, o := range out.known {
+		// An outsider that a follower still answers never lapses. That is harmless if the records show its leases,
+		// and it keeps them. Otherwise it would hold up the grants of other ids for good.
+		isInTheWay := !out.isSole() || !o.isListed && !o.hasLapsed
+		r.Nodes = append(r.Nodes, Contact{
+			Name: o.name, Addr: o.addr, At: clk.toCluster(o.contactAt), Missing: true, HasLapsed: o.hasLapsed,
+			Shun: isInTheWay && m.isCoordinator() && q.isReached(),
+		})
+	}
+	if out.isSettled(clk.now) && q.sustainsLeases() {
+		r.CompleteSince = clk.toCluster(out.completeSince)
+	}
+	return r
+}
+
+// mergeReport merges msg.Contacts, the report of another node. Each node that it names becomes an outsider,
+// except for members and for nodes that are known to have ended.
+func (out *outsiders) mergeReport(msg Message, m *members, clk clock) {
+	r := msg.Contacts
+	for _, c := range r.Nodes {
+		if !m.accountsFor(c.Name, c.Addr) {
+			out.noteContact(out.getOrAdd(c.Name, c.Addr, clk.now), clk.toLocal(c.At), c.HasLapsed)
+		}
+	}
+
+	// The sender is settled. A node that has just started may need a moment to reach its own quorum, which then
+	// keeps it settled.
+	if until := clk.toLocal(msg.Clock) + out.margin(); r.CompleteSince != 0 && !out.isSettled(clk.now) {
+		out.completeSince, out.settledUntil = clk.toLocal(r.CompleteSince), until
+	} else if r.CompleteSince != 0 {
+		out.completeSince = min(out.completeSince, clk.toLocal(r.CompleteSince))
+	}
+}
+
+// receiveFromCoordinator applies msg.Contacts on a follower.
+func (out *outsiders) receiveFromCoordinator(msg Message, m *members, clk clock) {
+	out.mergeReport(msg, m, clk)
+
+	// The report omits an outsider that the coordinator has not timed out. That outsider may still have a quorum,
+	// so its hasLapsed becomes false.
+	for i, o := range out.known {
+		out.known[i].hasLapsed = msg.Contacts.find(o.name).HasLapsed
+	}
+
+	shunned := map[string]time.Duration{}
+	for _, c := range msg.Contacts.Nodes {
+		if since, ok := out.shunnedSince[c.Name]; c.Shun && ok {
+			shunned[c.Name] = since
+		} else if c.Shun {
+			shunned[c.Name] = clk.now
+		}
+	}
+	out.shunnedSince = shunned
+}
+
+func (out *outsiders) shuns(name string) bool {
+	_, ok := out.shunnedSince[name]
+	return ok
+}
+
+// lastAnswer returns the latest time from which p may count an answer of this node towards its quorum. contactAt
+// is the last contact with p.
+func (out *outsiders) lastAnswer(p *peer, contactAt time.Duration) time.Duration {
+	contactAt = max(contactAt, out.siblingLostAt)
+	if since, ok := out.shunnedSince[p.Name]; ok {
+		contactAt = min(contactAt, since)
+	}
+	return max(contactAt, p.contact.starvedPingAt+out.timeout)
+}
+
+// tryShare reports whether it is time for the coordinator to send Message.Contacts to the followers, and if
+// so sets sharedAt. The message is repeated once per time-out, because a follower that has lost its quorum for a
+// moment is no longer settled.
+func (out *outsiders) tryShare(now time.Duration) bool {
+	if now-out.sharedAt < out.timeout {
+		return false
+	}
+	out.sharedAt = now
+	return true
+}

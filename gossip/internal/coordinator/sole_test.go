@@ -1,0 +1,423 @@
+package coordinator
+
+import (
+	"testing"
+	"time"
+
+	"highlander"
+)
+
+// moveTo cuts a node off from all hosts but one.
+func (s *netsplit) moveTo(i, other int) {
+	s.cutOff([]int{i})
+	s.setLink(i, other, false)
+}
+
+// holdBack delays what the coordinator sends to p on its current stream, until resume is called.
+func (s *netsplit) holdBack(p *process) (resume func()) {
+	e := p.ends[p.node.Upstream()]
+	e.accepted = false
+	return func() { e.accepted = true }
+}
+
+func (s *netsplit) until(what string, done func() bool) {
+	s.t.Helper()
+	for deadline := s.now + time.Minute; !done(); {
+		if !s.next(deadline) {
+			s.t.Fatalf("waited in vain for %s", what)
+		}
+	}
+}
+
+// The old coordinator could grant the id too, if the holder went back to it.
+func TestNewCoordinatorGrantsNothingWhileTheOldOneHasItsQuorum(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	old, holder := s.nodes[0], s.wantAll(2)
+	s.cutOffAtOnce(0)
+	s.pass(2500 * ms)
+	s.release(holder)
+	s.untilItRunsBeside(holder)
+	if lapseAt := old.node.LeasesLapseAt(); s.now < lapseAt {
+		t.Errorf("the id was granted at %v, and the old coordinator had its quorum until %v", s.now, lapseAt)
+	}
+}
+
+// The first Hello of a follower may be seconds old when the last one arrives.
+func TestNewCoordinatorAsksAllFollowersAgain(t *testing.T) {
+	for name, meanwhile := range map[string]func(s *netsplit){
+		"nothing happens": nil,
+		"a node joins":    func(s *netsplit) { s.node(s.nodes[1]) },
+		"a node ends":     func(s *netsplit) { s.nodes[3].kill() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newNetsplit(t, 5, 3, 1)
+			holder, next, late := s.wantAll(0), s.nodes[1], s.nodes[2]
+			holder.kill()
+			s.until("a new stream", func() bool { return late.node.Coordinator().Name == next.name })
+			resume := s.holdBack(late)
+			s.pass(300 * ms)
+			changedAt := longAgo
+			if meanwhile != nil {
+				changedAt = s.now
+				meanwhile(s)
+			}
+			if s.pass(300 * ms); len(s.holders()) > 0 {
+				t.Fatal("the id was granted before all followers had answered")
+			}
+
+			resume()
+			s.untilItRunsBeside(holder)
+			if at := next.node.members.find(s.nodes[4].name).follower.helloAt; at < changedAt {
+				t.Errorf("the id was granted with a Hello from %v, before the change at %v", at, changedAt)
+			}
+		})
+	}
+}
+
+// The frozen follower may have had another coordinator, and only look slow behind a proxy.
+func TestCoordinatorThatRegainsItsQuorumDoesNotSkipASlowNode(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	holder := s.wantAll(0)
+	s.nodes[1].frozen, s.nodes[2].frozen = true, true
+	s.pass(PeerTimeout + stopWithin + sec)
+	s.nodes[1].wake()
+	if s.pass(silence + stopWithin + 5*sec); len(s.holders()) > 0 {
+		t.Error("the id was granted without the claims of the slow node")
+	}
+	s.nodes[2].wake()
+	s.untilItRunsBeside(holder)
+}
+
+// The older node has a clock that is behind. It has granted ids until it was cut off.
+func TestCoordinatorThatHasFollowedAnotherIsNoLongerSole(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	s.hosts[3].skew = 0
+	older := s.node(s.nodes[0])
+	if s.pass(5 * sec); s.nodes[0].node.outsiders.isSole() || !older.node.outsiders.isSole() {
+		t.Error("the wrong node is the sole coordinator")
+	}
+}
+
+// The third host may have a coordinator that neither of the new nodes has heard of.
+func TestNewSideIsSoleOnlyAfterATimeOut(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	s.cutOff([]int{0})
+	s.nodes[1].kill()
+	s.nodes[2].kill()
+	s.onReady = func(p *process, _ Ready) {
+		if p != s.nodes[0] && p.node.outsiders.isSole() && s.now < s.nodes[0].node.LeasesLapseAt() {
+			t.Fatalf("%s is sole at %v, while the old coordinator has its quorum", p.name, s.now)
+		}
+	}
+	s.restart(1, 0)
+	s.restart(2, 0)
+	s.until("a sole coordinator", s.nodes[1].node.outsiders.isSole)
+}
+
+func TestHelloFromAnotherGroupMeansThatThereWasARival(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	coordinator, follower := s.nodes[0].node, s.nodes[1].node.members.self.Peer
+	for _, group := range []string{"", s.nodes[0].name, "a coordinator of release 0.7"} {
+		coordinator.Receive(coordinator.Accept(), Message{Hello: &Hello{From: follower, Group: group}})
+		if want := group == "" || group == s.nodes[0].name; coordinator.outsiders.isSole() != want {
+			t.Errorf("after a Hello from the group %q, isSole is %t", group, !want)
+		}
+	}
+}
+
+// The second host gives the third a quorum, and then returns to the first without a memory of that.
+func TestHostThatRestartsAcrossANetsplitStartsNoSecondChild(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	s.wantAll(0)
+	s.cutOff([]int{2})
+	s.pass(time.Minute)
+	for _, other := range []int{2, 0, 2} {
+		s.nodes[1].kill()
+		s.pass(moment)
+		s.moveTo(1, other)
+		s.restart(1, 100*ms)
+		s.pass(30 * sec)
+		if s.neverTwo(); len(s.holders()) != 1 {
+			t.Fatalf("the id is with %q", names(s.holders()))
+		}
+	}
+}
+
+// The first node never loses its quorum, and takes the restarts for a deploy.
+func TestHostThatVisitsTheOtherSideBetweenTwoRestartsStartsNoSecondChild(t *testing.T) {
+	for visit := 500 * ms; visit < 2*PeerTimeout; visit += 500 * ms {
+		s := newNetsplit(t, 3, 2, 1)
+		s.stopWithin, s.stopsIn = ms, ms
+		s.wantAll(0)
+		s.cutOff([]int{2})
+		s.pass(time.Minute)
+		for _, other := range []int{2, 0, 2, 0} {
+			s.nodes[1].kill()
+			s.pass(moment)
+			s.moveTo(1, other)
+			s.restart(1, 0)
+			s.pass(visit)
+		}
+		s.pass(20 * sec)
+		if s.neverTwo(); t.Failed() {
+			t.Fatalf("with visits of %v", visit)
+		}
+		s.trace.Reset()
+	}
+}
+
+// The follower is cut off, and has not noticed yet. So it misses that the third host returns and gets the id.
+func TestFollowerThatHasMissedAnAnnouncementDoesNotTakeARestartForADeploy(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	s.wantInTurn(s.nodes[0])
+	s.cutOff([]int{2})
+	s.pass(time.Minute)
+
+	s.moveTo(0, 2)
+	s.restart(2, 0)
+	s.release(s.nodes[0])
+	s.pass(moment)
+	s.runsOn(s.nodes[2])
+
+	s.nodes[0].hasUnreadData = true
+	s.nodes[0].kill()
+	s.moveTo(0, 1)
+	s.restart(0, 0)
+	s.untilItRunsBeside(s.nodes[2])
+	s.neverTwo()
+}
+
+func TestIDOfAMissingHolderWaitsThoughItIsForgotten(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	coordinator, holder := s.nodes[0], s.wantAll(2)
+	s.cutOffAtOnce(2)
+	s.pass(2 * sec)
+	coordinator.input(func() {
+		if err := coordinator.node.Forget("id"); err != nil {
+			t.Fatal(err)
+		}
+	})
+	s.untilItRunsBeside(holder)
+	s.neverTwo()
+}
+
+func TestSideIsSettledUntilANodeGoesMissingOrTheQuorumEnds(t *testing.T) {
+	m, clk := newMembers(Peer{Name: "self"}, 0), clock{now: 10 * sec}
+	report := Message{Clock: clk.cluster(), Contacts: &Contacts{CompleteSince: 1}}
+	for name, c := range map[string]struct {
+		quorumUntil, want time.Duration
+		isMissing         bool
+	}{
+		"with its quorum":     {quorumUntil: 14 * sec, want: 14 * sec},
+		"before its quorum":   {want: 11 * sec},
+		"with a missing node": {quorumUntil: 14 * sec, isMissing: true, want: longAgo},
+	} {
+		out := newOutsiders(PeerTimeout)
+		if out.mergeReport(report, &m, clk); c.isMissing {
+			out.add(newPeer(Peer{Name: "other"}, 0), 9*sec, false, clk.now)
+		}
+		if out.keepSettled(c.quorumUntil, clk.now); out.settledUntil != c.want {
+			t.Errorf("%s, a node is settled until %v, want %v", name, out.settledUntil, c.want)
+		}
+	}
+}
+
+// The stream looks open to the standby, because a proxy accepts its connections to the coordinator.
+func TestGrantFromBeforeALapseIsNotUsed(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	s.proxy = true
+	coordinator, standby := s.nodes[0], s.nodes[2]
+	s.wantInTurn(coordinator, standby, s.nodes[1])
+	resume := s.holdBack(standby)
+	s.release(coordinator)
+	s.cutOff([]int{2})
+	coordinator.input(func() { coordinator.node.timeOut(coordinator.node.members.find(standby.name)) })
+	s.untilItRunsBeside(standby)
+
+	s.setLink(1, 2, false)
+	s.until("the quorum", standby.node.quorum.sustainsLeases)
+	s.setLink(0, 2, false)
+	resume()
+	s.pass(sec)
+	s.neverTwo()
+}
+
+func TestStarvedHolderThatReadsItsLastAnswerLateIsAwaited(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	holder := s.wantAll(2)
+	holder.input(holder.node.Starved)
+	s.onReady = func(p *process, r Ready) { holder.frozen = holder.frozen || p == holder && len(r.Ping) > 0 }
+	s.until("a ping", func() bool { return holder.frozen })
+	s.onReady = nil
+	s.pass(moment)
+	s.cutOffAtOnce(2)
+	s.after(3*sec, holder.wake)
+	s.untilItRunsBeside(holder)
+	s.neverTwo()
+}
+
+// Behind a proxy, no stream goes around the broken link, and the second host keeps up the quorum of both others.
+func TestWorkGoesOnThroughALastingCutBetweenTwoHosts(t *testing.T) {
+	for name, events := range map[string][]func(s *netsplit){
+		"the coordinator loses its quorum": {func(s *netsplit) {
+			s.nodes[0].frozen = true
+			s.pass(PeerTimeout + sec)
+			s.nodes[0].wake()
+		}},
+		"a deploy": {
+			func(s *netsplit) { s.restart(0, 100*ms) },
+			func(s *netsplit) { s.restart(1, 100*ms) },
+			func(s *netsplit) { s.restart(2, 100*ms) },
+			func(s *netsplit) { s.restart(0, 100*ms) },
+		},
+	} {
+		for first := range 3 {
+			s := newNetsplit(t, 3, 2, 1)
+			s.proxy = true
+			s.wantAll(first)
+			s.setLink(0, 2, true)
+			s.loseStream(s.nodes[2])
+			s.pass(2 * patience)
+			for i, event := range events {
+				event(s)
+				s.pass(2 * patience)
+				if s.neverTwo(); len(s.holders()) != 1 {
+					t.Fatalf("%s, step %d: the id of node %d is with %q", name, i, first, names(s.holders()))
+				}
+
+				holder := s.holders()[0]
+				s.release(holder)
+				s.want(holder)
+				s.until("a hand-over", func() bool { return len(s.holders()) == 1 })
+			}
+			s.trace.Reset()
+		}
+	}
+}
+
+func TestWhichFreeIDsWaitForAnOutsider(t *testing.T) {
+	const contactAt, soleSince, now = 10 * sec, 20 * sec, 21 * sec
+	const wait = contactAt + silence + time.Minute
+	held := Record{Last: LastLease{Node: "outsider"}}
+	for name, c := range map[string]struct {
+		isListed    bool
+		leases      map[string]time.Duration
+		record      Record
+		since       time.Duration // see vacancy
+		quorumSince time.Duration
+		want        time.Duration
+	}{
+		"one in its record":                  {isListed: true, record: held, want: wait},
+		"one that it had on the list":        {isListed: true, leases: map[string]time.Duration{"id": 2 * time.Minute}, want: wait + time.Minute},
+		"no other, if its leases are known":  {isListed: true, want: longAgo},
+		"one that was free before it lapsed": {since: 13 * sec, want: wait},
+		"none that was held afterwards":      {since: 15 * sec, want: longAgo},
+		"unless this node was away then":     {since: 15 * sec, quorumSince: 15 * sec, want: wait},
+	} {
+		out := newOutsiders(PeerTimeout)
+		out.completeSince, out.soleSince = longAgo, soleSince
+		out.known = []outsider{{name: "outsider", contactAt: contactAt, isListed: c.isListed, leases: c.leases}}
+		if got := out.stoppedBy(vacancy{"id", c.record, c.since, time.Minute}, c.quorumSince, now); got != c.want {
+			t.Errorf("%s: the grant waits until %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestOnlyTheSoleCoordinatorKnowsTheLeasesOfAFollowerThatTimesOut(t *testing.T) {
+	out, follower := newOutsiders(PeerTimeout), newPeer(Peer{Name: "follower"}, 0)
+	isListed := func() bool { return out.known[0].isListed }
+	if out.add(follower, sec, true, sec); isListed() {
+		t.Error("a contested coordinator knows the leases")
+	}
+	out.standing = sole
+	if out.add(follower, sec, true, sec); !isListed() {
+		t.Error("the sole coordinator does not know the leases")
+	}
+	if out.noteRival(); isListed() {
+		t.Error("the coordinator knows what its rival has granted")
+	}
+}
+
+// A follower answers such a node again as soon as it no longer has to shun it.
+func TestAnswerToALapsedOutsiderDoesNotDelayTheSoleCoordinator(t *testing.T) {
+	for standing, want := range map[standing]time.Duration{sole: sec, contested: 9 * sec} {
+		out, o := outsiders{standing: standing}, outsider{contactAt: sec, hasLapsed: true}
+		if out.noteContact(&o, 9*sec, false); o.contactAt != want {
+			t.Errorf("with the standing %d, the last contact is at %v, want %v", standing, o.contactAt, want)
+		}
+	}
+}
+
+// Two such nodes could otherwise keep each other settled for as long as they are cut off.
+func TestNodeWithoutAQuorumDoesNotSayThatItIsSettled(t *testing.T) {
+	m, q, clk := newMembers(Peer{Name: "self"}, 0), newQuorum(3, PeerTimeout), clock{now: 10 * sec}
+	out := newOutsiders(PeerTimeout)
+	out.mergeReport(Message{Clock: clk.cluster(), Contacts: &Contacts{CompleteSince: 1}}, &m, clk)
+	if r := out.report(&m, &q, clk); r.CompleteSince != 0 {
+		t.Errorf("it reports %+v", r)
+	}
+}
+
+// A frozen node releases its lease when it wakes, and another node may have got the id long before.
+func TestReleaseOfALapsedLeaseDoesNotDateTheVacancy(t *testing.T) {
+	m := newMembers(Peer{Name: "self"}, 0)
+	for reason, want := range map[highlander.Reason]time.Duration{highlander.ReasonStopped: 5 * sec, highlander.ReasonNoQuorum: longAgo} {
+		h := newHistory(newTable())
+		h.table.merge(Record{ID: "id", Ends: []End{{Node: "frozen", Time: int64(5 * sec), Reason: reason}}}, 0)
+		if got := h.vacancyFor(&claim{Claim: Claim{ID: "id"}}, &m, clock{}).since; got != want {
+			t.Errorf("after the end %q, the id has been free since %v, want %v", reason, got, want)
+		}
+	}
+}
+
+func TestWaitIsExtendedByTheEndOfAnOldSiblingOnly(t *testing.T) {
+	for arrivedAt, want := range map[time.Duration]time.Duration{5 * sec: 14 * sec, 13 * sec: 10 * sec} {
+		out := newOutsiders(PeerTimeout)
+		out.add(newPeer(Peer{Name: "holder"}, 0), 10*sec, true, 12*sec)
+		if out.noteSiblingLost(&peer{arrivedAt: arrivedAt}, 14*sec); out.known[0].contactAt != want {
+			t.Errorf("after the end of a node from %v, the last contact is at %v, want %v", arrivedAt, out.known[0].contactAt, want)
+		}
+	}
+}
+
+func TestSiblingThatHasEndedMayHaveAnsweredTheHolder(t *testing.T) {
+	f := newSharedFleet(t, 2)
+	nodes := f.bootAll(0, 10, 11, 20)
+	coordinator := nodes[0].node
+	f.isolate(2)
+	f.pass(sec)
+	f.leave(nodes[11])
+	endedAt := f.now
+	f.pass(5 * sec)
+	if known := coordinator.outsiders.known; len(known) != 1 || known[0].contactAt < endedAt-sec/2 {
+		t.Errorf("the outsiders are %+v, want one with a contact at %v", known, endedAt)
+	}
+}
+
+func TestHangUpIsEvidenceUntilTheNodeShowsLife(t *testing.T) {
+	for livesFor, want := range map[time.Duration]bool{moment: true, 2 * sec: false} {
+		s := newNetsplit(t, 3, 2, 1)
+		coordinator, p := s.nodes[0], s.nodes[2]
+		coordinator.input(func() { coordinator.node.HungUp(p.name) })
+		s.pass(livesFor)
+		p.hasUnreadData, p.lacksLifelines = true, true
+		p.kill()
+		if s.pass(sec); coordinator.node.HasEnded(p.name) != want {
+			t.Errorf("with a hang-up %v before the refusal, HasEnded is %t", livesFor, !want)
+		}
+	}
+}
+
+func TestKillThatResetsTheStreamsIsProvedByTheLifelines(t *testing.T) {
+	for i := range 3 {
+		for _, hasLifelines := range []bool{true, false} {
+			s := newNetsplit(t, 3, 2, 1)
+			holder := s.wantAll(i)
+			holder.hasUnreadData, holder.lacksLifelines = true, !hasLifelines
+			holder.kill()
+			if took := s.untilItRunsBeside(holder); (took < moment) != hasLifelines {
+				t.Errorf("with lifelines: %t, the take-over from node %d has taken %v", hasLifelines, i, took)
+			}
+		}
+	}
+}
