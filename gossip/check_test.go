@@ -2,7 +2,6 @@ package gossip_test
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"testing"
 	"time"
@@ -86,7 +85,7 @@ func TestStreamThatALiveNodeClosesProvesNoEnd(t *testing.T) {
 	w.faults[oldest].Refuse(holder.Addr(), nodes[1].Addr())
 	w.faults[oldest].RefuseProbes()
 	holder.Reconnect()
-	if !w.faults[oldest].AwaitRefusals(t.Context(), 6) {
+	if !w.faults[oldest].AwaitRefusals(t.Context(), 40) { // for longer than the lifeline lingers
 		t.Fatal("the coordinator does not check the holder")
 	}
 	if lines := w.logged("has ended"); len(lines) > 0 {
@@ -96,22 +95,4 @@ func TestStreamThatALiveNodeClosesProvesNoEnd(t *testing.T) {
 	w.faults[holder].Refuse()
 	acquire(t, holder, "other")
 	held(t, lease)
-}
-
-// The kernel resets the stream instead if a message is unread at that moment, so one of a few is enough.
-func TestCrashIsProvedByItsStreamAndItsPort(t *testing.T) {
-	t.Parallel()
-	w := newDetectingWorld(t)
-	w.config.Quorum = 2
-	nodes := w.cluster(2)
-	for attempt := range 3 {
-		victim := w.join("victim", nodes[0])
-		acquire(t, victim, fmt.Sprint("id", attempt))
-		victim.Crash()
-		w.see(2, nodes...)
-		if len(w.logged("has ended")) > 0 {
-			return
-		}
-	}
-	t.Error("no crash was proved")
 }

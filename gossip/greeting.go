@@ -28,6 +28,7 @@ const (
 	forReaching   = "reach" // the same, and the node must not take the sender for a member yet
 	forMemberlist = "memberlist"
 	forLink       = "link"
+	forLifeline   = "lifeline"
 	forLookup     = "lookup"
 	forRelay      = "relay"
 )
@@ -40,6 +41,7 @@ type greeting struct {
 	RelayTo  string   // the address to which a relay passes the stream on
 	Relayed  bool     `json:",omitempty"` // a relay passes this stream on
 	Question question // for a lookup
+	Route    route    `json:",omitzero"` // for a lifeline
 
 	Format  int    // release.Format of the sender; zero means 1
 	Release string // release.Name of the sender
@@ -186,6 +188,8 @@ func (c *Cluster) take(s *stream) (func(*stream), error) {
 		return func(s *stream) { c.network.streams <- s }, nil
 	case forLink:
 		return c.takeLink, nil
+	case forLifeline:
+		return c.takeLifeline(s)
 	case forLookup:
 		return c.takeLookup(g.Question)
 	case forRelay:

@@ -26,7 +26,7 @@ const (
 
 // maxStreams limits the incoming streams that stay open after their greeting, by purpose.
 // memberlist limits its own.
-var maxStreams = map[string]int{forJoining: 128, forLookup: 64, forRelay: 128, forLink: 1024}
+var maxStreams = map[string]int{forJoining: 128, forLookup: 64, forRelay: 128, forLink: 1024, forLifeline: 1024}
 
 var (
 	errTooManyHandshakes = fmt.Errorf("more than %d connections have not sent a greeting; closing the oldest", maxHandshakes)

@@ -2,14 +2,13 @@ package gossip
 
 import (
 	"bufio"
+	"context"
 	"encoding/gob"
 	"errors"
-	"io"
 	"net"
 	"os"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"highlander/gossip/internal/coordinator"
@@ -28,8 +27,6 @@ type link struct {
 	agent  *agent
 	stream coordinator.Stream
 	ended  chan struct{} // closed when nothing more is sent
-	peer   string        // the name of the other end; set by serve
-	hungUp bool          // see coordinator.Node.HungUp; set by serve
 
 	warnings atomic.Pointer[nodeWarnings] // of the other end, from its last heartbeat
 
@@ -48,7 +45,7 @@ type packet struct {
 	Answer   *answer       // to the oldest open question
 	Left     string        // the name of a node that has released its leases and ends
 	Warnings *nodeWarnings // in a heartbeat; nodes of release 0.4 or earlier send none
-	Last     bool          // the sender closes the link, and may run on; nodes of release 0.5 or earlier do not say so
+	Last     bool          // the sender closes the link; without it, releases 0.6 and 0.7 take the end for a sign of death
 }
 
 func newLink(a *agent, s coordinator.Stream) *link {
@@ -57,13 +54,19 @@ func newLink(a *agent, s coordinator.Stream) *link {
 
 // dial opens the link to a node, and serves it until it ends.
 func (l *link) dial(to coordinator.Peer) {
-	conn, err := l.agent.c.reach(to, forLink, nil)
-	if err == nil {
-		l.serve(conn)
-	} else {
+	defer l.end()
+	c := l.agent.c
+	conn, err := c.reach(to, forLink, nil)
+	if err != nil {
 		l.agent.do(func() { l.agent.noteFailure(to.Name, err) })
+		return
 	}
-	l.end()
+	if c.cfg.Quorum > 1 {
+		ctx, cancel := context.WithCancel(c.ctx)
+		defer cancel()
+		c.running.Go(func() { c.keepLifeline(ctx, to) })
+	}
+	l.serve(conn)
 }
 
 // takeLink serves a link that another node has opened.
@@ -86,35 +89,24 @@ func (l *link) serve(conn *stream) {
 		conn.Close()
 		return
 	}
-	l.peer = conn.peer.From.Name
 	var writing sync.WaitGroup
-	var writeErr error
-	writing.Go(func() { writeErr = l.write(conn) })
+	writing.Go(func() { l.write(conn) })
 	packets := newDecoder(quietConn{conn, l.grace})
-	mayRunOn := conn.isRelayed // the end of such a stream may be the end of the relay
 	for {
 		var p packet
 		if err := packets.Decode(&p); err != nil {
 			if errors.Is(err, errTooLarge) {
 				l.agent.c.transport.logRefusal(conn, err)
 			}
-			l.hungUp = !mayRunOn && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF))
 			conn.Close() // nobody takes what is still queued
 			break
 		}
-		mayRunOn = mayRunOn || p.Last
 		if !l.receive(p) {
 			break
 		}
 	}
 	l.close()
 	writing.Wait()
-
-	// Linux reports a reset only once. If a write gets that error, the read sees an ordinary end,
-	// although a firewall may have sent the reset. A write after a true end fails with EPIPE.
-	if errors.Is(writeErr, syscall.ECONNRESET) {
-		l.hungUp = false
-	}
 }
 
 // grace returns for how much longer than readTimeout the link may be silent.
@@ -181,7 +173,7 @@ func (l *link) receive(p packet) bool {
 }
 
 // write sends packets until the link is closed and all are sent, or sending fails.
-func (l *link) write(conn net.Conn) error {
+func (l *link) write(conn net.Conn) {
 	defer conn.Close()
 	buffer := bufio.NewWriter(conn)
 	packets := gob.NewEncoder(buffer)
@@ -203,12 +195,12 @@ func (l *link) write(conn net.Conn) error {
 			queue = append(queue, packet{Last: true})
 		}
 		for _, p := range queue {
-			if err := packets.Encode(p); err != nil {
-				return err
+			if packets.Encode(p) != nil {
+				return
 			}
 		}
-		if err := buffer.Flush(); err != nil || closed {
-			return err
+		if buffer.Flush() != nil || closed {
+			return
 		}
 	}
 }
@@ -253,9 +245,6 @@ func (l *link) end() {
 	close(l.ended)
 	l.agent.do(func() {
 		delete(l.agent.links, l.stream)
-		if l.hungUp {
-			l.agent.node.HungUp(l.peer)
-		}
 		l.agent.node.Closed(l.stream)
 	})
 }

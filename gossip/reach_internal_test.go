@@ -10,8 +10,7 @@ import (
 	"highlander/internal/test/suite"
 )
 
-// A relayed stream also closes when its relay ends, so neither end may take that for the end of the other.
-// The accepting end knows the route only from the greeting.
+// Both ends remember the route. The accepting end knows it only from the greeting.
 func TestBothEndsKnowWhetherAStreamIsRelayed(t *testing.T) {
 	self := coordinator.Peer{Name: "self", Addr: "127.0.0.1:1"}
 	relay := coordinator.Peer{Name: "relay", Addr: "127.0.0.1:2"}
@@ -47,8 +46,8 @@ func TestBothEndsKnowWhetherAStreamIsRelayed(t *testing.T) {
 
 		dialed, err := c.reach(target, forLink, nil)
 		suite.Must(t, err)
-		if other := <-accepted; dialed.isRelayed != isBlocked || other.isRelayed != isBlocked {
-			t.Errorf("with the direct route blocked: %t, isRelayed is %t at the dialing end, and %t at the accepting end", isBlocked, dialed.isRelayed, other.isRelayed)
+		if other := <-accepted; dialed.isRelayed != isBlocked || other.peer.Relayed != isBlocked {
+			t.Errorf("with the direct route blocked: %t, isRelayed is %t at the dialing end, and %t at the accepting end", isBlocked, dialed.isRelayed, other.peer.Relayed)
 		}
 		_ = dialed.Close()
 	}

@@ -140,7 +140,7 @@ type stream struct {
 	forget func() bool // unties the connection from the keys
 	peer   greeting    // what the other end has sent
 
-	isRelayed bool // a third node passes it on
+	isRelayed bool // this end has dialed it through a third node
 }
 
 // newStream returns conn as a stream, which is encrypted if there are keys. end is tls.Client or
@@ -274,7 +274,6 @@ func (t *transport) take(conn net.Conn, within time.Duration) {
 	t.handshakes.finish(conn)
 	if err == nil {
 		s.SetDeadline(time.Time{})
-		s.isRelayed = s.peer.Relayed
 		t.serve(s)
 		return
 	}
