@@ -23,6 +23,11 @@ type trio struct {
 
 func newTrio(t *testing.T, shutdown time.Duration, params string) trio {
 	suite.NeedSoak(t)
+	return newQuickTrio(t, shutdown, params)
+}
+
+// newQuickTrio is newTrio for a test that is short enough for CI.
+func newQuickTrio(t *testing.T, shutdown time.Duration, params string) trio {
 	t.Parallel()
 	d := newEmbeddedLab(t, Config{Nodes: 3, Quorum: 2, Shutdown: shutdown}, joinHosts(3)+params)
 	d.behavior = Child{IgnoreTerm: true}
@@ -89,6 +94,56 @@ func TestDeployDoesNotWaitForAHostThatIsOff(t *testing.T) {
 		c.settle(c.Nodes[:2]...)
 	}
 	c.end()
+}
+
+// The second host gives the third a quorum, and returns without a memory of that. To the first host, it looks as
+// if the second had been restarted slowly beside a dead one.
+func TestHostThatReturnsFromTheOtherSideStartsNoSecondChild(t *testing.T) {
+	c := newTrio(t, 3*time.Second, "")
+	first, _ := c.runOn(0)
+	traveler, third := c.Nodes[1], c.Nodes[2]
+	c.cutOff(third)
+	c.until("the third node to lose its quorum", func() bool { return len(third.logged("has lost its quorum")) > 0 })
+	c.lookOn(2 * time.Second) // until the first node has confirmed that
+
+	for _, left := range []*Node{first, third} {
+		c.stop(traveler)
+		c.cutOff(left)
+		c.start(traveler)
+		c.awaitChildBeside(left)
+	}
+	c.heal()
+	c.settle()
+	c.end()
+}
+
+// With sidecars, no stream goes around the broken link, and the second host keeps up the quorum of both others.
+func TestWorkGoesOnThroughALastingCutBetweenTwoHosts(t *testing.T) {
+	for name, hasSidecars := range map[string]bool{"with a relay": false, "behind sidecars": true} {
+		t.Run(name, func(t *testing.T) {
+			c := newTrio(t, time.Second, "")
+			for _, n := range c.Nodes {
+				if hasSidecars {
+					c.startSidecar(n)
+				}
+			}
+			_, child := c.runOn(2)
+			c.Set(func(from, to int) Link {
+				return Link{Cut: from != to && from+to == c.Nodes[0].number+c.Nodes[2].number}
+			})
+			c.lookOn(20*time.Second, child)
+
+			for _, n := range c.Nodes {
+				c.stop(n)
+				c.start(n)
+				c.until(n.Name+" to join", func() bool { return len(n.logged("joined the cluster")) > 0 })
+				c.until("a child", func() bool { return len(c.Running()) == 1 })
+			}
+			c.heal()
+			c.settle()
+			c.end()
+		})
+	}
 }
 
 func TestFirewallThatRejectsTheHolderStartsNoSecondChild(t *testing.T) {
