@@ -19,19 +19,16 @@ import (
 )
 
 // quorumKill measures the take-over after kill -9 of the holder, which is the coordinator, on three
-// embedded hosts with a quorum. The time is either milliseconds or many seconds, so the figure also
-// counts the slow rounds.
+// embedded hosts with a quorum. Without a proof of the death, that would take many seconds.
 type quorumKill struct {
-	rounds       int
-	isLarge      bool          // the nodes are Go programs whose child fills largeHeap, and not "highlander serve"
-	busyLoops    int           // for each core
-	restartAfter time.Duration // if zero, the killed node is restarted only after the take-over
+	rounds    int
+	isLarge   bool // the nodes are Go programs whose child fills largeHeap, and not "highlander serve"
+	busyLoops int  // for each core
 }
 
 const (
-	largeMode    = "__large" // the only argument of a process that is a large Go program
-	largeHeap    = 2 << 30
-	slowTakeOver = 2 * time.Second
+	largeMode = "__large" // the only argument of a process that is a large Go program
+	largeHeap = 2 << 30
 )
 
 func quorumKillRows() []measurement {
@@ -39,8 +36,8 @@ func quorumKillRows() []measurement {
 	return []measurement{
 		{name: "quorum-kill", title: title + "`highlander serve`", ofProgram: quorumKill{rounds: 20}.measure},
 		{name: "quorum-kill-busy", title: title + "the same beside four busy loops for each core", ofProgram: quorumKill{rounds: 30, busyLoops: 4}.measure},
-		{name: "quorum-kill-large", title: title + "a Go program with 2 GiB", ofProgram: quorumKill{rounds: 10, isLarge: true}.measure},
-		{name: "quorum-kill-restart", title: title + "the same, restarted after 1 s", ofProgram: quorumKill{rounds: 10, isLarge: true, restartAfter: time.Second}.measure},
+		{name: "quorum-kill-large", title: title + "a Go program with 2 GiB", ofProgram: quorumKill{rounds: 20, isLarge: true}.measure},
+		{name: "quorum-kill-large-busy", title: title + "the same beside four busy loops for each core", ofProgram: quorumKill{rounds: 20, isLarge: true, busyLoops: 4}.measure},
 	}
 }
 
@@ -70,6 +67,7 @@ func (q quorumKill) measure(ctx context.Context, _ *server, program string) (str
 		key:     newKey(),
 		command: []string{program, "serve", "--id", "worker", "--", "sh", "-c", "echo started; exec sleep 3600"},
 		nodes:   map[string]*exec.Cmd{},
+		ended:   map[string]chan time.Time{},
 		started: make(chan startOnHost),
 	}
 	defer hosts.running.Wait()
@@ -85,63 +83,56 @@ func (q quorumKill) measure(ctx context.Context, _ *server, program string) (str
 		}
 		hosts.running.Go(func() { _ = loop.Wait() }) // it is killed
 	}
-	times, err := q.takeOvers(ctx, hosts)
+	times, afterEnd, err := q.takeOvers(ctx, hosts)
 	if err != nil {
 		return "", err
 	}
 
 	slices.Sort(times)
-	fast, _ := slices.BinarySearch(times, slowTakeOver)
-	return fmt.Sprintf("median %s, slowest %s; %d of %d took %v or more",
-		fleet.Format(times[len(times)/2]), fleet.Format(times[len(times)-1]), len(times)-fast, len(times), slowTakeOver), nil
+	return fmt.Sprintf("median %s, slowest %s; at most %s after the process had ended",
+		fleet.Format(times[len(times)/2]), fleet.Format(times[len(times)-1]), fleet.Format(afterEnd)), nil
 }
 
 // takeOvers kills each holder in turn. The node that has waited longest takes over, so the holder is
-// always the oldest node, which is the coordinator.
-func (q quorumKill) takeOvers(ctx context.Context, hosts *quorumCluster) (times []time.Duration, err error) {
+// always the oldest node, which is the coordinator. The kernel needs a while to free the memory of a large
+// process, so takeOvers also returns the longest time from the end of a process to the take-over.
+func (q quorumKill) takeOvers(ctx context.Context, hosts *quorumCluster) (times []time.Duration, afterEnd time.Duration, err error) {
 	for _, host := range quorumHosts {
 		if err := hosts.start(ctx, host); err != nil {
-			return nil, err
+			return nil, 0, err
 		}
 		retry.Sleep(ctx, time.Second)
 	}
 	holder, err := hosts.awaitStart(ctx)
 
 	for err == nil && len(times) < q.rounds {
-		retry.Sleep(ctx, 3*time.Second+rand.N(time.Second)) // for the restarted node to join, and the heap to fill
-		killedAt := time.Now()
-		if holder, err = q.replace(ctx, hosts, holder.host); err == nil {
-			times = append(times, holder.at.Sub(killedAt))
+		retry.Sleep(ctx, q.pause()+rand.N(time.Second))
+		killed, killedAt := holder.host, time.Now()
+		if err := hosts.nodes[killed].Process.Kill(); err != nil {
+			return nil, 0, err
+		}
+		if holder, err = hosts.awaitStart(ctx); err == nil {
+			times, afterEnd = append(times, holder.at.Sub(killedAt)), max(afterEnd, holder.at.Sub(<-hosts.ended[killed]))
+			err = hosts.start(ctx, killed)
 		}
 	}
-	return times, err
+	return times, afterEnd, err
 }
 
-// replace kills and restarts the node of a host, and returns the next start of the child.
-func (q quorumKill) replace(ctx context.Context, hosts *quorumCluster, host string) (startOnHost, error) {
-	if err := hosts.nodes[host].Process.Kill(); err != nil {
-		return startOnHost{}, err
+// pause returns how long the restarted node needs to join, and the heap to fill.
+func (q quorumKill) pause() time.Duration {
+	if q.isLarge && q.busyLoops > 0 {
+		return 8 * time.Second
 	}
-	if q.restartAfter > 0 {
-		retry.Sleep(ctx, q.restartAfter)
-		if err := hosts.start(ctx, host); err != nil {
-			return startOnHost{}, err
-		}
-		return hosts.awaitStart(ctx)
-	}
-
-	next, err := hosts.awaitStart(ctx)
-	if err != nil {
-		return startOnHost{}, err
-	}
-	return next, hosts.start(ctx, host)
+	return 3 * time.Second
 }
 
 // quorumCluster is one node on each of quorumHosts. Its command prints a line when the child starts.
 type quorumCluster struct {
 	key     string
 	command []string
-	nodes   map[string]*exec.Cmd // by host
+	nodes   map[string]*exec.Cmd      // by host
+	ended   map[string]chan time.Time // likewise; each has room for the end of that process
 	started chan startOnHost
 	running sync.WaitGroup
 }
@@ -163,7 +154,8 @@ func (c *quorumCluster) start(ctx context.Context, host string) error {
 		return err
 	}
 
-	c.nodes[host] = node
+	ended := make(chan time.Time, 1)
+	c.nodes[host], c.ended[host] = node, ended
 	c.running.Go(func() {
 		for lines := bufio.NewScanner(out); lines.Scan(); {
 			select {
@@ -172,6 +164,7 @@ func (c *quorumCluster) start(ctx context.Context, host string) error {
 			}
 		}
 		_ = node.Wait() // it was killed
+		ended <- time.Now()
 	})
 	return nil
 }
