@@ -155,6 +155,14 @@ func (o *ownClaims) hasLapsed(number uint64) bool {
 	return lapsed
 }
 
+// lapseTime returns when a lease has lapsed, or quorumUntil if this node has not noticed a lapse.
+func (o *ownClaims) lapseTime(number uint64, quorumUntil time.Duration) time.Duration {
+	if expiry, lapsed := o.expiries[number]; lapsed {
+		return expiry - o.byNumber[number].StopWithin
+	}
+	return quorumUntil
+}
+
 // hasExpired reports whether a lease has lapsed and the time that its child may take to stop has passed.
 func (o *ownClaims) hasExpired(number uint64, now time.Duration) bool {
 	expiry, lapsed := o.expiries[number]

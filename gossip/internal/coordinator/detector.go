@@ -32,6 +32,8 @@ type contact struct {
 	acceptedAt    time.Duration // when a check of the peer was last seen to be connected but unanswered
 	lastMessageAt time.Duration // when the peer's last message arrived on a stream; zero if none has
 
+	// The remaining signs matter only with a quorum.
+	lastSentAt    int64         // when the peer sent its last message, in cluster time; see End.HeldUntil
 	starvedPingAt time.Duration // when this node last answered a ping that the peer sent while it was starved
 	hungUpAt      time.Duration // see Node.HungUp
 
@@ -83,6 +85,8 @@ func (c *contact) noteMessage(now time.Duration) {
 	c.noteHeard(now)
 	c.lastMessageAt = now
 }
+
+func (c *contact) noteSent(at int64) { c.lastSentAt = at }
 
 // noteHungUp also allows a check at once, because the peer's port may have refused before the hang-up arrived.
 func (c *contact) noteHungUp(now time.Duration) { c.hungUpAt, c.checkedAt = now, 0 }

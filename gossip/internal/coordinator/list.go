@@ -3,8 +3,6 @@ package coordinator
 import (
 	"slices"
 	"time"
-
-	"highlander"
 )
 
 // list is the coordinator's copy of the claims of all nodes. Each claim is indexed twice: in the entry of its
@@ -93,12 +91,13 @@ func (l *list) setCondition(p *peer, update Claim) {
 	l.markChanged(l.entries[c.ID])
 }
 
-// setFinalCondition stores the Condition that a holder has sent with the release of its lease. The caller then
-// removes the claim.
+// noteRelease stores what a holder has sent with the release of its lease c. The caller then removes the claim.
 //
-// Unlike setCondition, setFinalCondition need not update peer.load. A Condition changes the load only by saying
+// Unlike setCondition, noteRelease need not update peer.load. A Condition changes the load only by saying
 // that the child has finished, and a holder has already reported that before it releases the lease.
-func (l *list) setFinalCondition(c *claim, condition highlander.Condition) { c.Condition = condition }
+func (l *list) noteRelease(c *claim, release Claim) {
+	c.Condition, c.HeldUntil = release.Condition, release.HeldUntil
+}
 
 // grant gives a claim a new token, which turns a waiting claim into a lease. The token is higher than every
 // earlier token on the list. It is also higher than recordedToken, the highest token in the id's records, and

@@ -28,7 +28,11 @@ func (n *Node) Release(number uint64) {
 	if !n.claims.has(number) {
 		return
 	}
+	heldUntil := min(n.clock.now, n.claims.lapseTime(number, n.quorum.until))
 	c := n.claims.release(number)
+	if n.quorum.isRequired() {
+		c.HeldUntil = n.clock.toCluster(heldUntil)
+	}
 	// Record the release in this follower's table too, because the coordinator may die before it has
 	// replicated the release.
 	if c.Token != 0 && !n.members.isCoordinator() {

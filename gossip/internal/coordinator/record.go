@@ -53,6 +53,11 @@ type End struct {
 	// Token is the lease's token if the holder released the lease, and otherwise zero. It is also zero if a
 	// node of release 0.5 or earlier has relayed the record.
 	Token uint64 `json:",omitempty"`
+
+	// HeldUntil is the last time at which the holder is known to have had the lease and its quorum, so that no other
+	// node had the id. Time may be much later: a frozen node releases its lease, or reads a message, when it wakes.
+	// HeldUntil is zero without a quorum, or if a node of release 0.7 or earlier has written or relayed the record.
+	HeldUntil int64 `json:",omitempty"`
 }
 
 // Checkpoint is the data that a holder has saved. Of two checkpoints, the higher Token wins, and then the
@@ -82,7 +87,7 @@ func (e End) supersedes(other End) bool {
 	}
 	return cmp.Or(
 		cmp.Compare(e.Time, other.Time), cmp.Compare(e.Reason, other.Reason),
-		cmp.Compare(e.OverlapSince, other.OverlapSince), cmp.Compare(e.Token, other.Token),
+		cmp.Compare(e.OverlapSince, other.OverlapSince), cmp.Compare(e.Token, other.Token), cmp.Compare(e.HeldUntil, other.HeldUntil),
 	) > 0
 }
 

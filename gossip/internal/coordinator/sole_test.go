@@ -300,24 +300,22 @@ func TestWhichFreeIDsWaitForAnOutsider(t *testing.T) {
 	const wait = contactAt + silence + time.Minute
 	held := Record{Last: LastLease{Node: "outsider"}}
 	for name, c := range map[string]struct {
-		isListed    bool
-		leases      map[string]time.Duration
-		record      Record
-		since       time.Duration // see vacancy
-		quorumSince time.Duration
-		want        time.Duration
+		isListed bool
+		leases   map[string]time.Duration
+		record   Record
+		since    time.Duration // see vacancy
+		want     time.Duration
 	}{
 		"one in its record":                  {isListed: true, record: held, want: wait},
 		"one that it had on the list":        {isListed: true, leases: map[string]time.Duration{"id": 2 * time.Minute}, want: wait + time.Minute},
 		"no other, if its leases are known":  {isListed: true, want: longAgo},
 		"one that was free before it lapsed": {since: 13 * sec, want: wait},
 		"none that was held afterwards":      {since: 15 * sec, want: longAgo},
-		"unless this node was away then":     {since: 15 * sec, quorumSince: 15 * sec, want: wait},
 	} {
 		out := newOutsiders(PeerTimeout)
 		out.completeSince, out.soleSince = longAgo, soleSince
 		out.known = []outsider{{name: "outsider", contactAt: contactAt, isListed: c.isListed, leases: c.leases}}
-		if got := out.stoppedBy(vacancy{"id", c.record, c.since, time.Minute}, c.quorumSince, now); got != c.want {
+		if got := out.stoppedBy(vacancy{"id", c.record, c.since, time.Minute}, now); got != c.want {
 			t.Errorf("%s: the grant waits until %v, want %v", name, got, c.want)
 		}
 	}
@@ -358,8 +356,45 @@ func TestNodeWithoutAQuorumDoesNotSayThatItIsSettled(t *testing.T) {
 	}
 }
 
-// A frozen node releases its lease when it wakes, and another node may have got the id long before.
-func TestReleaseOfALapsedLeaseDoesNotDateTheVacancy(t *testing.T) {
+// Another node may get the id while the holder or the coordinator is frozen.
+func TestVacancyIsDatedAtTheLastTimeAtWhichTheLeaseWasValid(t *testing.T) {
+	for name, end := range map[string]func(s *netsplit, coordinator, holder *process) (validUntil time.Duration){
+		"a frozen holder releases it": func(s *netsplit, _, holder *process) time.Duration {
+			lapseAt := holder.node.LeasesLapseAt()
+			holder.frozen = true
+			holder.run(func() { s.release(holder) })
+			s.pass(10 * sec)
+			holder.wake()
+			return lapseAt
+		},
+		"a frozen coordinator reads the release": func(s *netsplit, coordinator, holder *process) time.Duration {
+			coordinator.frozen = true
+			s.after(10*sec, coordinator.wake)
+			s.release(holder)
+			return s.now
+		},
+		"a frozen coordinator reads the last heartbeat": func(s *netsplit, coordinator, holder *process) time.Duration {
+			coordinator.frozen = true
+			s.after(10*sec, coordinator.wake)
+			s.pass(sec)
+			holder.kill()
+			return s.now
+		},
+	} {
+		s := newNetsplit(t, 3, 2, 1)
+		s.stopsIn = time.Hour
+		coordinator, holder := s.nodes[0], s.nodes[2]
+		s.wantInTurn(holder)
+		want := end(s, coordinator, holder)
+		s.pass(20 * sec)
+		n := coordinator.node
+		if got := n.history.vacancyFor(&claim{Claim: Claim{ID: "id"}}, &n.members, n.clock).since; (got - want).Abs() > sec {
+			t.Errorf("%s: the id has been free since %v, want %v", name, got, want)
+		}
+	}
+}
+
+func TestLapsedLeaseOfAnOlderReleaseDoesNotDateTheVacancy(t *testing.T) {
 	m := newMembers(Peer{Name: "self"}, 0)
 	for reason, want := range map[highlander.Reason]time.Duration{highlander.ReasonStopped: 5 * sec, highlander.ReasonNoQuorum: longAgo} {
 		h := newHistory(newTable())
@@ -367,6 +402,39 @@ func TestReleaseOfALapsedLeaseDoesNotDateTheVacancy(t *testing.T) {
 		if got := h.vacancyFor(&claim{Claim: Claim{ID: "id"}}, &m, clock{}).since; got != want {
 			t.Errorf("after the end %q, the id has been free since %v, want %v", reason, got, want)
 		}
+	}
+}
+
+// The host has been dead for a while, so only a host that no node has met can hold the id.
+func TestSlowRestartBesideADeadHostWaitsForALimitedTime(t *testing.T) {
+	for _, timeToStop := range []time.Duration{stopWithin, 365 * 24 * time.Hour} {
+		for _, holder := range []int{0, 1} {
+			s := newNetsplit(t, 3, 2, 1)
+			s.stopWithin = timeToStop
+			s.wantAll(holder)
+			s.cutOff([]int{2})
+			s.pass(time.Minute)
+			s.restart(1, 3*PeerTimeout)
+			want := silence + min(timeToStop, maxUnknownStop)
+			if took := s.untilItRunsBeside(nil); (took - want).Abs() > sec {
+				t.Errorf("with %v to stop, the id of node %d has a holder after %v, want %v", timeToStop, holder, took, want)
+			}
+		}
+	}
+}
+
+// A process with much memory is silent for a while before its kernel closes its connections.
+func TestSlowDeathOfTheCoordinatorJustAfterADeployCostsNoWait(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	holder := s.wantAll(0)
+	s.restart(1, 0)
+	s.restart(2, 0)
+	s.pass(sec)
+	holder.frozen, holder.hasUnreadData = true, true
+	s.pass(1500 * ms)
+	holder.kill()
+	if took := s.untilItRunsBeside(holder); took > moment {
+		t.Errorf("the take-over has taken %v", took)
 	}
 }
 
