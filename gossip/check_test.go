@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/gossip"
 	"highlander/gossip/internal/coordinator"
 	"highlander/internal/test/suite"
 )
@@ -74,17 +75,31 @@ func TestGoodbyeEndsTheWaitForANodeThatLeavesWithItsCoordinator(t *testing.T) {
 
 func TestStreamThatALiveNodeClosesProvesNoEnd(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	w.config.Quorum = 2
+	key := make([]byte, 16)
+	for name, closeStream := range map[string]func(*gossip.Cluster){
+		"it reconnects":   (*gossip.Cluster).Reconnect,
+		"its keys change": func(c *gossip.Cluster) { c.UseKeys(key, make([]byte, 32)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newQuorumWorld(t)
+			w.config.Keys = [][]byte{key}
+			testStreamThatALiveNodeCloses(t, w, closeStream)
+		})
+	}
+}
+
+func testStreamThatALiveNodeCloses(t *testing.T, w *world, closeStream func(*gossip.Cluster)) {
 	nodes := w.cluster(3)
 	oldest, holder := nodes[0], nodes[2]
 	lease := acquire(t, holder, "id")
+	w.awaitLog(lifelineIsOpen, 4)
 
 	// The holder closes its stream and cannot open another, while a firewall makes it look dead.
 	w.faults[holder].Refuse(oldest.Addr(), nodes[1].Addr())
 	w.faults[oldest].Refuse(holder.Addr(), nodes[1].Addr())
 	w.faults[oldest].RefuseProbes()
-	holder.Reconnect()
+	closeStream(holder)
 	if !w.faults[oldest].AwaitRefusals(t.Context(), 40) { // for longer than the lifeline lingers
 		t.Fatal("the coordinator does not check the holder")
 	}

@@ -123,6 +123,9 @@ func (c *Cluster) Keys() [][]byte {
 	return c.keys.list
 }
 
+// UseKeys changes the keys of c, as a new key file does.
+func (c *Cluster) UseKeys(keys ...[]byte) { c.keys.use(keys) }
+
 // Fingerprint returns the fingerprint of a key in the log.
 func Fingerprint(key []byte) string { return fingerprint(key) }
 

@@ -66,7 +66,11 @@ func (c *Cluster) dialLifeline(to coordinator.Peer) (*stream, error) {
 		return nil, err
 	}
 	g := greeting{For: forLifeline, To: to.Name, Route: routeOf(conn.LocalAddr(), conn.RemoteAddr())}
-	return c.transport.handshake(handshakeTimeout+c.patienceFor(to), conn, g)
+	s, err := c.transport.handshake(handshakeTimeout+c.patienceFor(to), conn, g)
+	if err == nil {
+		c.untieFromKeys(s)
+	}
+	return s, err
 }
 
 // takeLifeline accepts a lifeline if both ends see the same addresses.
@@ -74,7 +78,15 @@ func (c *Cluster) takeLifeline(s *stream) (func(*stream), error) {
 	if s.peer.Route != routeOf(s.RemoteAddr(), s.LocalAddr()) {
 		return nil, errIndirect
 	}
+	c.untieFromKeys(s)
 	return func(s *stream) { c.watchLifeline(c.ctx, s) }, nil
+}
+
+// untieFromKeys keeps a change of the keys from closing a lifeline, which would look like a hang-up. The change
+// closes the link, and the lifeline then ends on purpose.
+func (c *Cluster) untieFromKeys(s *stream) {
+	s.forget()
+	s.forget = context.AfterFunc(c.keys.streams, func() { _ = s.Conn.Close() })
 }
 
 // watchLifeline tells the node if the other end hangs up, and closes s. It returns false if the other end has closed

@@ -20,7 +20,12 @@ func TestEndOfAForwarderStartsNoSecondChild(t *testing.T) {
 	c := newQuickTrio(t, 2*time.Second, "")
 	stopForwarder := c.startForwarder(c.Nodes[0])
 	holder, _ := c.runOn(0)
+
+	thaw, err := holder.Freeze(Highlander) // for a moment, or its next greeting would show that it lives
+	must(t, err)
 	stopForwarder()
+	c.lookOn(500 * time.Millisecond)
+	must(t, thaw())
 	c.awaitChildBeside(holder)
 	c.end()
 }
