@@ -23,6 +23,7 @@
 //	stream     the connection between a follower and its coordinator
 //	Hello      the first message on a stream, with all claims of the follower; repeated on request
 //	check      a separate connection on which a node greets a peer, to find out whether the peer is alive
+//	lifeline   with a quorum, a silent connection beside the stream; its end shows that a process has exited
 //	side       the nodes that can still reach each other during a netsplit; at other times, all nodes
 //	this side  the side that this node is on
 //	group      a coordinator and its followers; each side of a netsplit is a group until the sides meet
@@ -54,6 +55,7 @@
 //
 //	starved    it is short of CPU time or file descriptors, and cannot trust its time-outs
 //	stalled    it has not run for over a second, and may have been timed out meanwhile
+//	sole       with a quorum, it is the coordinator, and no other node can grant ids
 //	lapsed     said of the leases of any node that has lost its quorum: their children must stop
 //	expired    said of a lapsed lease when its child's time to stop has passed
 //
@@ -71,7 +73,7 @@
 //	groups         which side of a netsplit each node was on
 //	absences       the missing nodes, and whether this node is on the smaller side
 //	quorum         whether this node may keep its leases, and how many copies a save needs
-//	outsiders      with a quorum, how long grants wait for the nodes outside this side
+//	outsiders      with a quorum, whether this node is the sole coordinator, and how long grants wait for absent nodes
 //
 // This node as a holder or standby:
 //

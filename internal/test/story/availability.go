@@ -156,7 +156,7 @@ func (e *evidence) embeddedTakeOvers(id string) []Span {
 }
 
 // lastContact returns the time from which the quorum counts its wait for a silent machine: see the rules
-// Last contact and Assume the worst in docs/design/embedded-protocol.md.
+// Last contact and Witnesses in docs/design/embedded-protocol.md.
 //
 // A node that joins or ends on another machine cannot report its contacts, so it counts as a contact,
 // unless the silent machine's leases are already known to have lapsed. Each contact postpones that lapse.

@@ -150,7 +150,7 @@ func (w *world) recordSilence(host Host, during Span) {
 }
 
 // recordLateEnds records that the new nodes of a machine hear of their dead predecessors as if those were alive.
-// For the rule Assume the worst, a predecessor ends only when the last new node has found it ended.
+// For the rule Witnesses, a predecessor ends only when the last new node has found it ended.
 func (w *world) recordLateEnds(host Host, boot time.Duration) {
 	ends := NodeChange{Span{boot, boot + idleStart(host.machine()) + giveUpTime}, host.machine()}
 	w.record(func(j *Journal) { j.NodeChanges = append(j.NodeChanges, ends) })
