@@ -178,7 +178,8 @@ func (c *Cluster) take(s *stream) (func(*stream), error) {
 			c.admit()
 		}
 	case forChecking:
-		if c.agent.heard(g); c.agent.shuns(g.From.Name) {
+		c.agent.heard(g)
+		if c.agent.shuns(g.From.Name) {
 			return nil, fmt.Errorf("the coordinator of %s cannot reach %s", c.name, g.From.Name)
 		}
 	case forMemberlist:

@@ -25,7 +25,7 @@ const (
 	// lifelineLingers is how long a lifeline outlasts its link, whose reset may arrive before the hang-up.
 	lifelineLingers = time.Second
 
-	lifelineRetry = time.Second
+	lifelineRetry = time.Second // the pause before a broken lifeline is opened again
 )
 
 // errIndirect refuses a lifeline. Its text is part of the protocol.

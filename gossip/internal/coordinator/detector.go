@@ -61,7 +61,8 @@ func (c *contact) resetClaimsTimer(now time.Duration) { c.claimsDueSince = now }
 func (c *contact) resetCheckTimer() { c.checkedAt = 0 }
 
 func (c *contact) notePing(isStarved bool, now time.Duration) {
-	if c.contactAt = now; isStarved {
+	c.contactAt = now
+	if isStarved {
 		c.starvedPingAt = now
 	}
 }

@@ -94,8 +94,8 @@ func (f *follower) setHint(text string) (changed bool) {
 
 func (f *follower) noteHello(named []Peer, sentAt time.Duration) { f.named, f.helloAt = named, sentAt }
 
-func (f *follower) hasNamed(p *peer) bool {
-	return slices.ContainsFunc(f.named, func(q Peer) bool { return q.Name == p.Name })
+func (f *follower) hasNamed(name string) bool {
+	return slices.ContainsFunc(f.named, func(q Peer) bool { return q.Name == name })
 }
 
 func (f *follower) noteUploaded() { f.uploaded = true }

@@ -263,6 +263,10 @@ func (m *members) lastContact(p *peer) time.Duration {
 			at = max(at, min(q.contact.contactAt, p.contact.answerDueSince))
 		}
 	}
+	// A sibling counts this host for its quorum without asking, so it is in contact for as long as it runs.
+	if m.self.Quorum > 1 && p.SameHost(m.self.Peer) {
+		at = max(at, p.contact.answerDueSince)
+	}
 	return at
 }
 

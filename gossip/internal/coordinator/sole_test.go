@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -438,13 +439,37 @@ func TestSlowDeathOfTheCoordinatorJustAfterADeployCostsNoWait(t *testing.T) {
 	}
 }
 
-func TestWaitIsExtendedByTheEndOfAnOldSiblingOnly(t *testing.T) {
-	for arrivedAt, want := range map[time.Duration]time.Duration{5 * sec: 14 * sec, 13 * sec: 10 * sec} {
+func TestWaitIsExtendedByTheEndOfASiblingThatMayHaveMetTheHolder(t *testing.T) {
+	holder := Peer{Name: "holder"}
+	for name, c := range map[string]struct {
+		sibling peer
+		want    time.Duration
+	}{
+		"an old one":                      {peer{arrivedAt: 5 * sec}, 14 * sec},
+		"a new one":                       {peer{arrivedAt: 13 * sec}, 10 * sec},
+		"a new one that names the holder": {peer{arrivedAt: 13 * sec, follower: follower{named: []Peer{holder}}}, 14 * sec},
+	} {
 		out := newOutsiders(PeerTimeout)
-		out.add(newPeer(Peer{Name: "holder"}, 0), 10*sec, true, 12*sec)
-		if out.noteSiblingLost(&peer{arrivedAt: arrivedAt}, 14*sec); out.known[0].contactAt != want {
-			t.Errorf("after the end of a node from %v, the last contact is at %v, want %v", arrivedAt, out.known[0].contactAt, want)
+		out.add(newPeer(holder, 0), 10*sec, true, 12*sec)
+		if out.noteSiblingLost(&c.sibling, 14*sec); out.known[0].contactAt != c.want {
+			t.Errorf("after the end of %s, the last contact is at %v, want %v", name, out.known[0].contactAt, c.want)
 		}
+	}
+}
+
+func TestProgramThatKeepsCrashingDoesNotPreventATakeOver(t *testing.T) {
+	f := newSharedFleet(t, 2)
+	nodes := f.bootAll(0, 10, 20)
+	f.queue(nodes[0], nodes[10])
+	f.isolate(0)
+	for range 20 {
+		p := f.start(f.hosts[11], f)
+		p.join(nodes[10])
+		f.pass(sec)
+		p.kill()
+	}
+	if l := nodes[10].wants["id"]; l == nil || !l.has {
+		t.Error("the standby has not taken over")
 	}
 }
 
@@ -459,6 +484,24 @@ func TestSiblingThatHasEndedMayHaveAnsweredTheHolder(t *testing.T) {
 	f.pass(5 * sec)
 	if known := coordinator.outsiders.known; len(known) != 1 || known[0].contactAt < endedAt-sec/2 {
 		t.Errorf("the outsiders are %+v, want one with a contact at %v", known, endedAt)
+	}
+}
+
+// The holder gets answers from the second host until it freezes. Its sibling then gives the first host a quorum.
+func TestFrozenNodeWhoseHostChangesSidesHasHadItsQuorumUntilItFroze(t *testing.T) {
+	f := newSharedFleet(t, 2)
+	nodes := f.bootAll(0, 10, 20, 21)
+	coordinator, holder := nodes[0].node, nodes[20]
+	f.isolate(0)
+	f.pass(3 * sec)
+	holder.frozen = true
+	frozenAt := f.now
+	f.isolate(1)
+	f.pass(2 * patience)
+
+	i := slices.IndexFunc(coordinator.outsiders.known, func(o outsider) bool { return o.name == holder.name })
+	if i < 0 || coordinator.outsiders.known[i].contactAt < frozenAt {
+		t.Errorf("the outsiders are %+v, want the frozen node with a contact at %v", coordinator.outsiders.known, frozenAt)
 	}
 }
 
