@@ -33,9 +33,9 @@ type contact struct {
 	lastMessageAt time.Duration // when the peer's last message arrived on a stream; zero if none has
 
 	// The remaining signs matter only with a quorum.
-	lastSentAt    int64         // when the peer sent its last message, in cluster time; see End.HeldUntil
-	starvedPingAt time.Duration // when this node last answered a ping that the peer sent while it was starved
-	hungUpAt      time.Duration // see Node.HungUp
+	lastSentAt     int64         // when the peer sent its last message, in cluster time; see End.HeldUntil
+	answerCountsAt time.Duration // the latest time from which the peer may count an answer, if contactAt does not show it
+	hungUpAt       time.Duration // see Node.HungUp
 
 	// When this node last checked and pinged the peer.
 	checkedAt time.Duration // zero allows the next check at once
@@ -50,7 +50,7 @@ func newContact(now time.Duration) contact {
 	return contact{
 		answerDueSince: now, claimsDueSince: now,
 		contactAt: longAgo, reachedAt: longAgo, acceptedAt: longAgo, pingedAt: longAgo, slowAt: longAgo,
-		starvedPingAt: longAgo, hungUpAt: longAgo,
+		answerCountsAt: longAgo, hungUpAt: longAgo,
 	}
 }
 
@@ -60,12 +60,15 @@ func (c *contact) resetClaimsTimer(now time.Duration) { c.claimsDueSince = now }
 
 func (c *contact) resetCheckTimer() { c.checkedAt = 0 }
 
-func (c *contact) notePing(isStarved bool, now time.Duration) {
+// notePing records that this node answers a ping. A starved peer may count the answer one time-out late.
+func (c *contact) notePing(isStarved bool, timeout, now time.Duration) {
 	c.contactAt = now
 	if isStarved {
-		c.starvedPingAt = now
+		c.noteAnswerCounts(now + timeout)
 	}
 }
+
+func (c *contact) noteAnswerCounts(at time.Duration) { c.answerCountsAt = max(c.answerCountsAt, at) }
 
 func (c *contact) noteAnswer(askedAt, now time.Duration) {
 	c.contactAt, c.reachedAt = now, max(c.reachedAt, askedAt)

@@ -60,7 +60,7 @@ func (f *fleet) bootAll(ports ...int) map[int]*process {
 	}
 	f.pass(sec)
 	if f.quorum > 1 {
-		f.pass(silence) // a host may be absent
+		f.pass(newSideSilence) // a host may be absent
 	}
 	return nodes
 }

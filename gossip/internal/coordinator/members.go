@@ -270,17 +270,19 @@ func (m *members) lastContact(p *peer) time.Duration {
 	return at
 }
 
-// remembersSince returns the time since which the nodes of a host can report whom they have answered.
-func (m *members) remembersSince(host siblings) time.Duration {
+// remembersSince returns the time since which the nodes of a host can report every answer that counts for a quorum.
+// A starved node may count an answer late, by up to lateBy (see detector.answerTime), and only the process that
+// gave the answer knows that.
+func (m *members) remembersSince(host siblings, lateBy time.Duration) time.Duration {
 	since, silentSince := never, longAgo
 	for _, p := range host {
-		since = min(since, p.arrivedAt)
+		since = min(since, max(p.arrivedAt, p.learntAt+lateBy))
 
 		// A slow node cannot report, so assume that it has answered any node until its last contact. It may also
 		// be cut off and only look slow, because a proxy accepts its connections, and go on answering. But one
 		// time-out later this node has either lost its quorum, or has a quorum without the slow node.
 		if m.awaitsClaims(p) {
-			silentSince = max(silentSince, m.lastContact(p))
+			silentSince = max(silentSince, m.lastContact(p)+lateBy)
 		}
 	}
 	return max(since, silentSince)

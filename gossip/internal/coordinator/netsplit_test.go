@@ -17,6 +17,9 @@ const blip = 25 * sec
 // silence is how long the side with the quorum waits for an outsider, beyond the time to stop.
 const silence = 5 * sec
 
+// newSideSilence replaces silence if the nodes of the side have just started (rule Witnesses).
+const newSideSilence = silence + PeerTimeout
+
 // netsplit is a scenario whose children take a set time to stop when their lease lapses.
 type netsplit struct {
 	*scenario
@@ -237,7 +240,7 @@ func TestNoChildStartsBeforeTheQuorumIsThere(t *testing.T) {
 		t.Fatal("two nodes with a quorum of three have started a child")
 	}
 	s.node(s.nodes[0])
-	s.pass(silence + stopWithin + 2*sec)
+	s.pass(newSideSilence + stopWithin + 2*sec)
 	s.runsOn(s.nodes[1])
 }
 

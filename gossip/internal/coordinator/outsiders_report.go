@@ -70,11 +70,15 @@ func (out *outsiders) shuns(name string) bool {
 // lastAnswer returns the latest time from which p may count an answer of this node towards its quorum. contactAt
 // is the last contact with p.
 func (out *outsiders) lastAnswer(p *peer, contactAt time.Duration) time.Duration {
-	contactAt = max(contactAt, out.siblingLostAt)
-	if since, ok := out.shunnedSince[p.Name]; ok {
-		contactAt = min(contactAt, since)
+	return max(out.untilShunned(p.Name, contactAt), p.contact.answerCountsAt)
+}
+
+// untilShunned limits the time of an answer to the time at which this node began to shun the named node.
+func (out *outsiders) untilShunned(name string, at time.Duration) time.Duration {
+	if since, ok := out.shunnedSince[name]; ok {
+		return min(at, since)
 	}
-	return max(contactAt, p.contact.starvedPingAt+out.timeout)
+	return at
 }
 
 // tryShare reports whether it is time for the coordinator to send Message.Contacts to the followers, and if

@@ -18,7 +18,8 @@ type peer struct {
 	since     time.Duration // when presence last changed
 	ended     bool          // the peer is gone because its process has ended, not because it timed out
 	left      bool          // the peer has shut down cleanly; never reset, because a restarted process gets a new name
-	arrivedAt time.Duration // when this node first learnt of the peer, or when the peer last returned after being gone
+	learntAt  time.Duration // when this node first learnt of the peer, whose process had started by then
+	arrivedAt time.Duration // learntAt, or when the peer last returned after being gone
 
 	// hostDeaths counts the recent deaths on the peer's host, as of arrivedAt. A death is recent for
 	// placement.FlapMemory. The higher the count, the longer the rebalancer waits before it moves ids to the peer
@@ -42,7 +43,7 @@ type peer struct {
 }
 
 func newPeer(q Peer, now time.Duration) *peer {
-	return &peer{Peer: q, since: now, contact: newContact(now), claims: map[uint64]*claim{}}
+	return &peer{Peer: q, since: now, learntAt: now, contact: newContact(now), claims: map[uint64]*claim{}}
 }
 
 // isReplica reports whether records can be sent to the peer now: it is a connected follower, its release

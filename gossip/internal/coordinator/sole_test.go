@@ -244,17 +244,25 @@ func TestGrantFromBeforeALapseIsNotUsed(t *testing.T) {
 }
 
 func TestStarvedHolderThatReadsItsLastAnswerLateIsAwaited(t *testing.T) {
-	s := newNetsplit(t, 3, 2, 1)
-	holder := s.wantAll(2)
-	holder.input(holder.node.Starved)
-	s.onReady = func(p *process, r Ready) { holder.frozen = holder.frozen || p == holder && len(r.Ping) > 0 }
-	s.until("a ping", func() bool { return holder.frozen })
-	s.onReady = nil
-	s.pass(moment)
-	s.cutOffAtOnce(2)
-	s.after(3*sec, holder.wake)
-	s.untilItRunsBeside(holder)
-	s.neverTwo()
+	for name, restarts := range map[string]bool{"by its witnesses": false, "by their successors": true} {
+		t.Run(name, func(t *testing.T) {
+			s := newNetsplit(t, 3, 2, 1)
+			holder := s.wantAll(2)
+			holder.input(holder.node.Starved)
+			s.onReady = func(p *process, r Ready) { holder.frozen = holder.frozen || p == holder && len(r.Ping) > 0 }
+			s.until("a ping", func() bool { return holder.frozen })
+			s.onReady = nil
+			s.after(3*sec, holder.wake)
+			s.pass(moment)
+			if s.cutOffAtOnce(2); restarts {
+				s.nodes[1].kill()
+				s.restart(0, 0)
+				s.restart(1, 0)
+			}
+			s.untilItRunsBeside(holder)
+			s.neverTwo()
+		})
+	}
 }
 
 // Behind a proxy, no stream goes around the broken link, and the second host keeps up the quorum of both others.
@@ -416,7 +424,7 @@ func TestSlowRestartBesideADeadHostWaitsForALimitedTime(t *testing.T) {
 			s.cutOff([]int{2})
 			s.pass(time.Minute)
 			s.restart(1, 3*PeerTimeout)
-			want := silence + min(timeToStop, maxUnknownStop)
+			want := newSideSilence + min(timeToStop, maxUnknownStop)
 			if took := s.untilItRunsBeside(nil); (took - want).Abs() > sec {
 				t.Errorf("with %v to stop, the id of node %d has a holder after %v, want %v", timeToStop, holder, took, want)
 			}
@@ -440,19 +448,37 @@ func TestSlowDeathOfTheCoordinatorJustAfterADeployCostsNoWait(t *testing.T) {
 }
 
 func TestWaitIsExtendedByTheEndOfASiblingThatMayHaveMetTheHolder(t *testing.T) {
-	holder := Peer{Name: "holder"}
+	holder := Peer{Name: "holder", Addr: "10.0.0.1:7946", HostID: "h1"}
+	const ifStarved = 14*sec + PeerTimeout
 	for name, c := range map[string]struct {
 		sibling peer
 		want    time.Duration
 	}{
-		"an old one":                      {peer{arrivedAt: 5 * sec}, 14 * sec},
+		"an old one":                      {peer{arrivedAt: 5 * sec}, ifStarved},
 		"a new one":                       {peer{arrivedAt: 13 * sec}, 10 * sec},
-		"a new one that names the holder": {peer{arrivedAt: 13 * sec, follower: follower{named: []Peer{holder}}}, 14 * sec},
+		"a new one that names the holder": {peer{arrivedAt: 13 * sec, follower: follower{named: []Peer{holder}}}, ifStarved},
+		"one on the holder's host":        {peer{Peer: Peer{Addr: "10.0.0.1:7947", HostID: "h1"}}, 14 * sec},
 	} {
 		out := newOutsiders(PeerTimeout)
 		out.add(newPeer(holder, 0), 10*sec, true, 12*sec)
-		if out.noteSiblingLost(&c.sibling, 14*sec); out.known[0].contactAt != c.want {
+		if c.sibling.HostID == "" {
+			c.sibling.HostID = "h2"
+		}
+		if out.noteSiblingLost(&c.sibling, 14*sec, nil); out.known[0].contactAt != c.want {
 			t.Errorf("after the end of %s, the last contact is at %v, want %v", name, out.known[0].contactAt, c.want)
+		}
+	}
+}
+
+func TestDeadHostWithSeveralNodesIsReplacedAsSoonAsAnyOther(t *testing.T) {
+	for _, holder := range []int{0, 1, 20, 21} {
+		f := newSharedFleet(t, 2)
+		nodes := f.bootAll(0, 1, 10, 11, 20, 21)
+		f.queue(nodes[holder], nodes[10])
+		f.isolate(holder / 10)
+		f.pass(silence + sec)
+		if l := nodes[10].wants["id"]; !l.has {
+			t.Errorf("the standby has not replaced node %d", holder)
 		}
 	}
 }
@@ -479,11 +505,11 @@ func TestSiblingThatHasEndedMayHaveAnsweredTheHolder(t *testing.T) {
 	coordinator := nodes[0].node
 	f.isolate(2)
 	f.pass(sec)
-	f.leave(nodes[11])
 	endedAt := f.now
+	f.leave(nodes[11])
 	f.pass(5 * sec)
-	if known := coordinator.outsiders.known; len(known) != 1 || known[0].contactAt < endedAt-sec/2 {
-		t.Errorf("the outsiders are %+v, want one with a contact at %v", known, endedAt)
+	if known := coordinator.outsiders.known; len(known) != 1 || known[0].contactAt < endedAt+PeerTimeout {
+		t.Errorf("the outsiders are %+v, want one with a contact one time-out after %v", known, endedAt)
 	}
 }
 
