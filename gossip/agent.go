@@ -20,6 +20,7 @@ type agent struct {
 	results       map[uint64]chan<- coordinator.Result // by Seq; each has room for its result
 	links         map[coordinator.Stream]*link
 	checks        map[string]*check // that are running, by the name of the node
+	lifeline      lifeline
 	starvation    *starvation
 	slowReminders map[string]*reminder // by the name of the node
 	sideLog       sideLog
@@ -207,10 +208,11 @@ func (a *agent) carryOut(r coordinator.Ready) {
 			l.onMove()
 		}
 	}
+	a.lifeline.follow(a.c, a.node.Coordinator())
 	for _, d := range r.Dial {
-		l := newLink(a, d.Stream)
+		l, beside := newLink(a, d.Stream), a.lifeline
 		a.links[d.Stream] = l
-		a.c.running.Go(func() { l.dial(d.To) })
+		a.c.running.Go(func() { l.dial(d.To, beside) })
 	}
 	a.send(r.Send)
 	for _, result := range r.Results {

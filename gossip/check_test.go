@@ -100,7 +100,7 @@ func testStreamThatALiveNodeCloses(t *testing.T, w *world, closeStream func(*gos
 	w.faults[oldest].Refuse(holder.Addr(), nodes[1].Addr())
 	w.faults[oldest].RefuseProbes()
 	closeStream(holder)
-	if !w.faults[oldest].AwaitRefusals(t.Context(), 40) { // for longer than the lifeline lingers
+	if !w.faults[oldest].AwaitRefusals(t.Context(), 6) {
 		t.Fatal("the coordinator does not check the holder")
 	}
 	if lines := w.logged("has ended"); len(lines) > 0 {

@@ -3,6 +3,7 @@ package gossip
 import (
 	"bufio"
 	"context"
+	"errors"
 	"io"
 	"net"
 	"net/netip"
@@ -33,7 +34,7 @@ func TestOnlyAnEndBetweenTheTwoBytesIsAHangUp(t *testing.T) {
 			_ = far.Close()
 		}()
 		c, s := lifelineOn(near)
-		isSupported := c.watchLifeline(t.Context(), s)
+		isSupported := !errors.Is(c.watchLifeline(t.Context(), s, func() {}), errNoLifelines)
 		if hasHungUp := len(c.agent.inputs) > 0; hasHungUp != test.hangsUp || isSupported != test.isSupported {
 			t.Errorf("%s: a hang-up is reported: %t, and isSupported is %t", name, hasHungUp, isSupported)
 		}
@@ -46,7 +47,7 @@ func TestLifelineThatIsNoLongerNeededEndsWithItsSecondByte(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	c, s := lifelineOn(near)
-	c.watchLifeline(ctx, s)
+	_ = c.watchLifeline(ctx, s, func() {})
 	if sent, err := io.ReadAll(far); len(sent) != 2 || err != nil {
 		t.Errorf("the other end reads %v, %v", sent, err)
 	}
@@ -54,7 +55,7 @@ func TestLifelineThatIsNoLongerNeededEndsWithItsSecondByte(t *testing.T) {
 
 // lifelineOn returns a lifeline, and a node whose agent keeps its inputs.
 func lifelineOn(conn net.Conn) (*Cluster, *stream) {
-	c := &Cluster{log: suite.Logger()}
+	c := &Cluster{ctx: context.Background(), log: suite.Logger()}
 	c.agent = newAgent(c, coordinator.Peer{Name: "a"})
 	return c, &stream{Conn: conn, reader: bufio.NewReader(conn), forget: func() bool { return true }}
 }

@@ -2,7 +2,6 @@ package gossip
 
 import (
 	"bufio"
-	"context"
 	"encoding/gob"
 	"errors"
 	"net"
@@ -52,19 +51,16 @@ func newLink(a *agent, s coordinator.Stream) *link {
 	return &link{agent: a, stream: s, ended: make(chan struct{}), more: make(chan struct{}, 1)}
 }
 
-// dial opens the link to a node, and serves it until it ends.
-func (l *link) dial(to coordinator.Peer) {
+// dial opens the link to the coordinator, and serves it until it ends.
+func (l *link) dial(to coordinator.Peer, beside lifeline) {
 	defer l.end()
-	c := l.agent.c
-	conn, err := c.reach(to, forLink, nil)
+	conn, err := l.agent.c.reach(to, forLink, nil)
 	if err != nil {
 		l.agent.do(func() { l.agent.noteFailure(to.Name, err) })
 		return
 	}
-	if c.cfg.Quorum > 1 {
-		ctx, cancel := context.WithCancel(c.ctx)
-		defer cancel()
-		c.running.Go(func() { c.keepLifeline(ctx, to) })
+	if !conn.isRelayed {
+		beside.await()
 	}
 	l.serve(conn)
 }
