@@ -326,5 +326,8 @@ func (a *agent) heard(g greeting) {
 		if g.Coordinator.Name != "" {
 			a.node.Referred(g.Coordinator)
 		}
+		if g.DeadPredecessor != "" {
+			a.node.Refused(g.DeadPredecessor, true)
+		}
 	})
 }

@@ -19,6 +19,8 @@ import (
 type check struct {
 	acceptedAt atomic.Int64  // boottime.Now; zero while no connection is open
 	askedAt    time.Duration // when the last connection was opened; only for the check's goroutine
+
+	deadPredecessor string // see coordinator.Node.DeadPredecessor
 }
 
 // setAccepted notes whether a connection waits for its answer. c may be nil.
@@ -45,7 +47,7 @@ func (a *agent) startCheck(p coordinator.Peer) {
 	if a.checks[p.Name] != nil {
 		return
 	}
-	ck := new(check)
+	ck := &check{deadPredecessor: a.node.DeadPredecessor()}
 	a.checks[p.Name] = ck
 
 	a.c.running.Go(func() {

@@ -43,6 +43,8 @@ type greeting struct {
 	Question question // for a lookup
 	Route    route    `json:",omitzero"` // for a lifeline
 
+	DeadPredecessor string `json:",omitempty"` // in a check: see coordinator.Node.DeadPredecessor
+
 	Format  int    // release.Format of the sender; zero means 1
 	Release string // release.Name of the sender
 

@@ -3,6 +3,7 @@ package gossip_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"net"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/gossip"
 	"highlander/internal/test/suite"
 )
 
@@ -42,35 +44,89 @@ func TestCrashIsProvedByTheLifelineAndThePort(t *testing.T) {
 	}
 }
 
+// The link to a stalled coordinator can time out, and no new one opens before the coordinator is killed.
+func TestLifelineOutlastsTheLink(t *testing.T) {
+	t.Parallel()
+	w := newQuorumWorld(t)
+	nodes := w.cluster(2)
+	w.awaitLog(lifelineIsOpen, 2)
+	w.faults[nodes[1]].Refuse(nodes[0].Addr())
+	nodes[1].Reconnect()
+	if !w.faults[nodes[1]].AwaitRefusals(t.Context(), 30) {
+		t.Fatal("the follower does not try to reconnect")
+	}
+
+	nodes[0].Crash()
+	w.awaitLog("has ended", 1)
+}
+
+// The new holder may stall as soon as its child starts.
+func TestClaimsWaitForTheLifeline(t *testing.T) {
+	t.Parallel()
+	w := newQuorumWorld(t)
+	oldest := w.join("oldest")
+	follower := w.joinWithLifelineHook(oldest, func(net.Conn) error {
+		time.Sleep(100 * time.Millisecond)
+		return nil
+	})
+	_, err := follower.Lookup(t.Context(), "id") // it travels on the link
+	if !errors.Is(err, highlander.ErrNotHeld) || len(w.logged(lifelineIsOpen)) < 2 {
+		t.Errorf("Lookup has returned %v, and the log says %q", err, w.logged("lifeline"))
+	}
+}
+
+func TestNextCoordinatorTellsANodeWithoutALifeline(t *testing.T) {
+	t.Parallel()
+	w := newQuorumWorld(t)
+	nodes := w.cluster(2)
+	w.see(3, w.joinWithLifelineHook(nodes[0], func(net.Conn) error { return net.ErrClosed }), nodes[1])
+	w.awaitLog(lifelineIsOpen, 2)
+
+	nodes[0].Crash()
+	w.awaitLog("has ended", 2)
+}
+
 func TestBrokenLifelineIsOpenedAgain(t *testing.T) {
 	t.Parallel()
 	w := newQuorumWorld(t)
-	oldest, transport, lifelines := w.join("oldest"), bind(t, 0), make(chan net.Conn, 1)
-	dial := transport.port.Dial
-	transport.port.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
-		conn, err := dial(ctx, network, addr)
-		if err != nil {
-			return nil, err
-		}
-		return lifelineSpy{conn, lifelines}, nil
-	}
-	_, err := w.tryJoinAs(t.Context(), w.config.Meeting(), transport, "follower", oldest.Addr())
-	suite.Must(t, err)
+	lifelines := make(chan net.Conn, 2)
+	w.joinWithLifelineHook(w.join("oldest"), func(conn net.Conn) error {
+		lifelines <- conn
+		return nil
+	})
 	w.awaitLog(lifelineIsOpen, 2)
 
 	suite.Must(t, receive(t, lifelines, "a lifeline").Close())
 	w.awaitLog(lifelineIsOpen, 4)
 }
 
-// lifelineSpy is a connection that is sent on a channel, if there is room, when it turns out to be a lifeline.
+// joinWithLifelineHook starts a node that calls hook before it sends the greeting of a lifeline. An error of hook
+// becomes the error of that write.
+func (w *world) joinWithLifelineHook(other *gossip.Cluster, hook func(net.Conn) error) *gossip.Cluster {
+	transport := bind(w.t, 0)
+	dial := transport.port.Dial
+	transport.port.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := dial(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		return lifelineSpy{conn, hook}, nil
+	}
+	c, err := w.tryJoinAs(w.t.Context(), w.config.Meeting(), transport, "follower", other.Addr())
+	suite.Must(w.t, err)
+	return c
+}
+
 type lifelineSpy struct {
 	net.Conn
-	found chan<- net.Conn
+	hook func(net.Conn) error
 }
 
 func (c lifelineSpy) Write(b []byte) (int, error) {
-	if bytes.Contains(b, []byte(`"For":"lifeline"`)) && len(c.found) == 0 {
-		c.found <- c.Conn
+	if bytes.Contains(b, []byte(`"For":"lifeline"`)) {
+		if err := c.hook(c.Conn); err != nil {
+			return 0, err
+		}
 	}
 	return c.Conn.Write(b)
 }

@@ -61,7 +61,11 @@ func (c *Cluster) reach(to coordinator.Peer, purpose string, ck *check) (s *stre
 	handshake := func(conn net.Conn, isRelayed bool) (*stream, error) {
 		ck.setAccepted(true)
 		defer ck.setAccepted(false)
-		return c.transport.handshake(handshakeTimeout+c.patienceFor(to), conn, greeting{For: purpose, To: to.Name, Relayed: isRelayed})
+		g := greeting{For: purpose, To: to.Name, Relayed: isRelayed}
+		if ck != nil {
+			g.DeadPredecessor = ck.deadPredecessor
+		}
+		return c.transport.handshake(handshakeTimeout+c.patienceFor(to), conn, g)
 	}
 
 	// A node that memberlist does not list has less than dialTimeout to answer. So if its last stream

@@ -558,3 +558,14 @@ func TestKillThatResetsTheStreamsIsProvedByTheLifelines(t *testing.T) {
 		}
 	}
 }
+
+func TestNextCoordinatorTellsANodeWithoutALifelineOfTheDeath(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	holder := s.wantAll(0)
+	holder.hasUnreadData = true
+	s.loseStream(s.nodes[2])
+	holder.kill()
+	if took := s.untilItRunsBeside(holder); took > moment {
+		t.Errorf("the take-over has taken %v", took)
+	}
+}

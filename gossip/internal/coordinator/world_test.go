@@ -394,6 +394,7 @@ func (p *process) check(to Peer) {
 	if p.w.proxy && !p.w.reach(p.host, p.w.hostOf(to)) {
 		p.proxied[to.Name] = p.w.now + 2*TickEvery
 	}
+	dead := p.node.DeadPredecessor()
 	p.try(p.w.hostOf(to), func(q *process) {
 		if q == nil || q.name != to.Name {
 			p.notFound(to, q)
@@ -405,7 +406,12 @@ func (p *process) check(to Peer) {
 			if p.awaits[q.name]--; p.awaits[q.name] == 0 {
 				delete(p.awaits, q.name)
 			}
-			q.input(func() { q.node.Heard(p.node.members.self.Peer, p.node.Clock()) })
+			q.input(func() {
+				q.node.Heard(p.node.members.self.Peer, p.node.Clock())
+				if dead != "" {
+					q.node.Refused(dead, true)
+				}
+			})
 			if q.node.Shuns(p.name) {
 				return
 			}
