@@ -61,6 +61,10 @@ func newSharedPorts(seed uint64) *sharedPorts {
 	s.after(5*sec, func() {
 		s.every(3*sec, s.restartUnit)
 		s.every(4*sec, s.migrate)
+		if seed%5 == 0 { // with more faults, two machines are rarely up for long enough to load without the third
+			s.after(s.fault(5*sec), func() { s.powerOffAll(s.hosts[s.faults.IntN(len(s.hosts))]) })
+			return
+		}
 		s.every(20*sec, s.freezeUnit)
 		s.every(15*sec, s.cutOff)
 		s.every(25*sec, func(h *host) { s.powerOff(s.machines[s.machineOf(h)], 10*sec) })
@@ -167,7 +171,7 @@ func (s *sharedPorts) powerOffAll(h *host) {
 	s.allDownAt = s.now
 	for _, m := range s.machines {
 		if slices.Contains(m.ports, h) {
-			s.powerOff(m, 20*sec)
+			s.powerOff(m, 2*calmAt)
 		} else {
 			s.powerOff(m, 2*sec)
 		}
