@@ -454,17 +454,7 @@ func (a *aimedRun) stopCleanly(p *process) {
 	if !p.alive {
 		return
 	}
-	for _, send := range p.node.Leave() {
-		if e := p.ends[send.Stream]; e != nil {
-			e.send(send.Message)
-		}
-	}
-	for _, s := range slices.Sorted(maps.Keys(p.ends)) {
-		p.ends[s].deliver(func(q *process, _ Stream) { q.node.Left(p.name) })
-	}
-	for _, q := range p.node.Members() {
-		p.sendPacket(q, func(q *process) { q.node.Leaving(p.name) })
-	}
+	p.sayGoodbye()
 	a.remove(p)
 }
 

@@ -36,6 +36,7 @@ type contact struct {
 	lastSentAt     int64         // when the peer sent its last message, in cluster time; see End.HeldUntil
 	answerCountsAt time.Duration // the latest time from which the peer may count an answer, if contactAt does not show it
 	hungUpAt       time.Duration // see Node.HungUp
+	hasSaidGoodbye bool          // the peer has announced its shutdown on its stream, so all its messages have arrived
 
 	// When this node last checked and pinged the peer.
 	checkedAt time.Duration // zero allows the next check at once
@@ -91,6 +92,11 @@ func (c *contact) noteMessage(now time.Duration) {
 }
 
 func (c *contact) noteSent(at int64) { c.lastSentAt = at }
+
+func (c *contact) noteGoodbye() { c.hasSaidGoodbye = true }
+
+// mayHaveMissedMessages reports whether the peer has had a stream with this node, and its last messages may be lost.
+func (c *contact) mayHaveMissedMessages() bool { return c.lastMessageAt != 0 && !c.hasSaidGoodbye }
 
 // noteHungUp also allows a check at once, because the peer's port may have refused before the hang-up arrived.
 func (c *contact) noteHungUp(now time.Duration) { c.hungUpAt, c.checkedAt = now, 0 }
@@ -183,14 +189,6 @@ func (d *detector) answerTime(askedAt time.Duration, wasStarved bool, now time.D
 func (d *detector) hasHungUp(p *peer) bool {
 	c := &p.contact
 	return c.hungUpAt != longAgo && c.contactAt < c.hungUpAt+d.timeout/4
-}
-
-// mayHaveMissedMessages reports whether p, which this node has followed, may have sent it messages that never
-// arrived. That is ruled out only if p's stream has worked until its end, and this node has just seen that end.
-func (d *detector) mayHaveMissedMessages(p *peer, now time.Duration) bool {
-	at := p.contact.lastMessageAt
-	hasSeenEnd := (p.left || d.hasHungUp(p)) && now-at < d.timeout/4
-	return at != 0 && !hasSeenEnd
 }
 
 // updateSlow recomputes whether p is slow. report is true if the caller must add p to Ready.Slow; p is reported

@@ -167,25 +167,44 @@ func TestHostThatVisitsTheOtherSideBetweenTwoRestartsStartsNoSecondChild(t *test
 	}
 }
 
-// The follower is cut off, and has not noticed yet. So it misses that the third host returns and gets the id.
+// The follower misses that the third host returns and gets the id.
 func TestFollowerThatHasMissedAnAnnouncementDoesNotTakeARestartForADeploy(t *testing.T) {
-	s := newNetsplit(t, 3, 2, 1)
-	s.wantInTurn(s.nodes[0])
-	s.cutOff([]int{2})
-	s.pass(time.Minute)
+	for name, end := range map[string]func(s *netsplit, coordinator *process){
+		"a kill without a proof": func(s *netsplit, coordinator *process) {
+			coordinator.kill()
+			s.moveTo(0, 1)
+		},
+		"a proved kill": func(s *netsplit, coordinator *process) {
+			s.moveTo(0, 1)
+			coordinator.kill()
+		},
+		"a stop after the stream has broken": func(s *netsplit, coordinator *process) {
+			follower := s.nodes[1]
+			s.loseStream(follower)
+			coordinator.kill()
+			follower.input(func() { follower.node.Leaving(coordinator.name) })
+			s.moveTo(0, 1)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newNetsplit(t, 3, 2, 1)
+			s.wantInTurn(s.nodes[0])
+			s.cutOff([]int{2})
+			s.pass(time.Minute)
 
-	s.moveTo(0, 2)
-	s.restart(2, 0)
-	s.release(s.nodes[0])
-	s.pass(moment)
-	s.runsOn(s.nodes[2])
+			s.moveTo(0, 2)
+			s.restart(2, 0)
+			s.release(s.nodes[0])
+			s.pass(moment)
+			s.runsOn(s.nodes[2])
 
-	s.nodes[0].hasUnreadData = true
-	s.nodes[0].kill()
-	s.moveTo(0, 1)
-	s.restart(0, 0)
-	s.untilItRunsBeside(s.nodes[2])
-	s.neverTwo()
+			s.nodes[0].hasUnreadData = true
+			end(s, s.nodes[0])
+			s.restart(0, moment)
+			s.untilItRunsBeside(s.nodes[2])
+			s.neverTwo()
+		})
+	}
 }
 
 func TestIDOfAMissingHolderWaitsThoughItIsForgotten(t *testing.T) {

@@ -655,6 +655,21 @@ func (p *process) join(q *process) {
 	q.see(p)
 }
 
+// sayGoodbye sends what Cluster.Close sends before the process ends.
+func (p *process) sayGoodbye() {
+	for _, send := range p.node.Leave() {
+		if e := p.ends[send.Stream]; e != nil {
+			e.send(send.Message)
+		}
+	}
+	for _, s := range slices.Sorted(maps.Keys(p.ends)) {
+		p.ends[s].deliver(func(q *process, _ Stream) { q.node.Left(p.name) })
+	}
+	for _, q := range p.node.Members() {
+		p.sendPacket(q, func(q *process) { q.node.Leaving(p.name) })
+	}
+}
+
 // kill ends a process. Its host closes its streams, if it is on.
 func (p *process) kill() {
 	p.alive, p.frozen, p.host.process, p.w.running = false, false, nil, nil
