@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -50,6 +51,46 @@ func TestLifelineThatIsNoLongerNeededEndsWithItsSecondByte(t *testing.T) {
 	_ = c.watchLifeline(ctx, s, func() {})
 	if sent, err := io.ReadAll(far); len(sent) != 2 || err != nil {
 		t.Errorf("the other end reads %v, %v", sent, err)
+	}
+}
+
+// A coordinator that stalls with an unread byte would reset the lifeline when it is killed.
+func TestCoordinatorReadsTheFirstByteBeforeItSendsItsOwn(t *testing.T) {
+	t.Parallel()
+	near, _ := tcpPair(t)
+	conn := &firstCall{Conn: near}
+	c, s := lifelineOn(conn)
+	c.keys = &keys{streams: t.Context()}
+	s.peer.Route = routeOf(near.RemoteAddr(), near.LocalAddr())
+	watch, err := c.takeLifeline(s)
+	suite.Must(t, err)
+	if watch(s); conn.method != "Read" {
+		t.Errorf("the first call is %s", conn.method)
+	}
+}
+
+// firstCall is a connection that fails, and remembers which method was called first.
+type firstCall struct {
+	net.Conn
+	method string
+}
+
+func (c *firstCall) Read([]byte) (int, error)  { return c.fail("Read") }
+func (c *firstCall) Write([]byte) (int, error) { return c.fail("Write") }
+
+func (c *firstCall) fail(method string) (int, error) {
+	c.method = cmp.Or(c.method, method)
+	return 0, net.ErrClosed
+}
+
+func TestLifelineToAFormerCoordinatorIsClosed(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	l, c := lifeline{name: "b", close: cancel}, &Cluster{name: "a", cfg: Config{Quorum: 2}}
+	if l.follow(c, coordinator.Peer{Name: "b"}); ctx.Err() != nil {
+		t.Error("the lifeline to the current coordinator is closed")
+	}
+	if l.follow(c, coordinator.Peer{Name: "a"}); ctx.Err() == nil {
+		t.Error("the new coordinator keeps its lifeline")
 	}
 }
 

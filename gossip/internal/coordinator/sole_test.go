@@ -588,3 +588,49 @@ func TestNextCoordinatorTellsANodeWithoutALifelineOfTheDeath(t *testing.T) {
 		t.Errorf("the take-over has taken %v", took)
 	}
 }
+
+// A clean stop must not count as a death, which placement holds against the host.
+func TestOnlyAKilledPredecessorIsPassedOn(t *testing.T) {
+	for isKilled, want := range map[bool]string{true: "n001", false: ""} {
+		s := newNetsplit(t, 3, 2, 1)
+		if !isKilled {
+			s.nodes[0].sayGoodbye()
+		}
+		s.nodes[0].kill()
+		s.pass(moment)
+		if got := s.nodes[1].node.DeadPredecessor(); got != want {
+			t.Errorf("killed: %t; the dead predecessor is %q, want %q", isKilled, got, want)
+		}
+	}
+}
+
+func TestSinceWhenAHostRemembersItsAnswers(t *testing.T) {
+	for name, c := range map[string]struct {
+		returnedAt, silentSince, want time.Duration
+	}{
+		"a new node":                 {want: 10*sec + PeerTimeout},
+		"a node that has returned":   {returnedAt: 30 * sec, want: 30 * sec},
+		"a node that owes its Hello": {silentSince: 30 * sec, want: 30*sec + PeerTimeout},
+	} {
+		m := newMembers(Peer{Name: "self"}, 0)
+		p := m.markListed(Peer{Name: "other", Born: 1}, 10*sec)
+		if c.returnedAt != 0 {
+			m.markGone(p, 20*sec)
+			m.markListed(p.Peer, c.returnedAt)
+		}
+		p.follower.claimsKnown, p.contact.contactAt = c.silentSince == 0, c.silentSince
+		if got := m.remembersSince(siblings{p}, PeerTimeout); got != c.want {
+			t.Errorf("%s remembers since %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+// A program that keeps crashing would otherwise keep the shunned node from lapsing.
+func TestEndedSiblingHasNotAnsweredAShunnedNode(t *testing.T) {
+	out, shunned := newOutsiders(PeerTimeout), newPeer(Peer{Name: "shunned"}, 0)
+	out.shunnedSince = map[string]time.Duration{shunned.Name: 10 * sec}
+	out.noteSiblingLost(newPeer(Peer{Name: "sibling"}, 0), 30*sec, []*peer{shunned})
+	if got, want := out.lastAnswer(shunned, 30*sec), 10*sec+PeerTimeout; got != want {
+		t.Errorf("its last answer counts from %v, want %v", got, want)
+	}
+}
