@@ -65,9 +65,12 @@ func starve(how func(*Node) (end func() error, err error)) script {
 			return err
 		}
 		n := f.nodes[0]
-		// A highlander that is still starting would exit, for a service manager to start it again.
 		if err := n.awaitStartUp(ctx); err != nil {
 			return err
+		}
+		if n.isStarting() { // it would exit, for a service manager to start it again
+			f.begin(nil, "left out, because %s is still starting", n.Name)
+			return nil
 		}
 
 		f.begin(f.nodes, "%s, for %v", f.role(n), f.For)
@@ -83,10 +86,12 @@ func starve(how func(*Node) (end func() error, err error)) script {
 // seconds: the nodes that highlander expects may be waiting for this fault to end.
 func (n *Node) awaitStartUp(ctx context.Context) error {
 	const limit = 10 * time.Second
-	for n.age() < replacesGuardAfter || (n.age() < limit && len(n.logged("waiting for the lease")) == 0) {
+	for n.age() < replacesGuardAfter || (n.age() < limit && n.isStarting()) {
 		if err := pause(ctx, 50*time.Millisecond); err != nil {
 			return err
 		}
 	}
 	return nil
 }
+
+func (n *Node) isStarting() bool { return len(n.logged("waiting for the lease")) == 0 }
