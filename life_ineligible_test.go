@@ -3,6 +3,7 @@ package highlander_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -163,7 +164,10 @@ func TestIneligibleNodeKeepsTheErrorOfANodeThatBacksOff(t *testing.T) {
 		time.Sleep(2 * time.Hour)
 		f.start("b", missingVolume())
 
-		if id := f.inspect().IDs[0]; id.History[0].Reason != highlander.ReasonIneligible || id.Failure.Error != "cannot read the spool" {
+		// The back-off has a jitter, so the first node may have tried again since.
+		id := f.inspect().IDs[0]
+		hasRecorded := slices.ContainsFunc(id.History, func(e highlander.LeaseEnd) bool { return e.Reason == highlander.ReasonIneligible })
+		if !hasRecorded || id.Failure.Error != "cannot read the spool" {
 			t.Errorf("the status is %+v, with the failure %+v", id, id.Failure)
 		}
 	})
