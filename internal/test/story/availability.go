@@ -158,15 +158,16 @@ func (e *evidence) embeddedTakeOvers(id string) []Span {
 // lastContact returns the time from which the quorum counts its wait for a silent machine: see the rules
 // Last contact and Witnesses in docs/design/embedded-protocol.md.
 //
-// A node that joins or ends on another machine cannot report its contacts, so it counts as a contact,
-// unless the silent machine's leases are already known to have lapsed. Each contact postpones that lapse.
+// A node that joins or ends on another machine cannot report its contacts, so it counts as a contact, unless the
+// silent machine's leases are already known to have lapsed. That machine may be starved, and count the contact
+// lapseTime late. Each contact postpones the lapse.
 func (e *evidence) lastContact(s Silence) time.Duration {
 	contact := s.From
 	byStart := func(a, b NodeChange) int { return cmp.Compare(a.From, b.From) }
 	for _, change := range slices.SortedFunc(slices.Values(e.NodeChanges), byStart) {
 		mayHaveLeases := change.From <= min(contact+lapseTime+lapseCheckTime, s.To)
 		if change.Machine != s.Machine && mayHaveLeases {
-			contact = max(contact, change.To)
+			contact = max(contact, change.To+lapseTime)
 		}
 	}
 	return contact

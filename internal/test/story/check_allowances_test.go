@@ -82,7 +82,7 @@ func TestWaitMayBeginWhenNewNodesFindTheirPredecessorsEnded(t *testing.T) {
 		Events:   []Event{{After: 5 * second, Action: PowerFailure{map[Host]time.Duration{"a": 26 * second, "c": 6 * second}}}},
 		Quiet:    second,
 	})
-	for delay, isLate := range map[time.Duration]bool{21900 * ms: false, 24 * second: true} {
+	for delay, isLate := range map[time.Duration]bool{25900 * ms: false, 28 * second: true} {
 		last(j.Runs).From = j.Events[0].From + delay
 		expectVerdict(t, j, "runs nowhere", isLate)
 	}

@@ -60,14 +60,15 @@ func TestEachChangeOfANodeRestartsTheWaitUntilTheLeasesHaveLapsed(t *testing.T) 
 		changes []NodeChange
 		want    time.Duration
 	}{
-		"before the silence":           {at(9 * second), 10 * second},
-		"before the lapse":             {at(13 * second), 13 * second},
-		"while the lapse is confirmed": {at(14100 * ms), 14100 * ms},
+		"long before the silence":      {at(5 * second), 10 * second},
+		"just before the silence":      {at(9 * second), 13 * second},
+		"before the lapse":             {at(13 * second), 17 * second},
+		"while the lapse is confirmed": {at(14100 * ms), 18100 * ms},
 		"after the lapse":              {at(14300*ms, 15*second), 10 * second},
-		"a chain":                      {at(13*second, 16*second, 19*second, 24*second), 19 * second},
-		"after the machine is back":    {at(14*second, 18*second, 22*second, 26*second, 29*second, 31*second), 29 * second},
-		"across the lapse":             {append(at(15*second), change(13*second, 16*second)), 16 * second},
-		"a link that ends last":        {append(at(14500*ms), change(13*second, 14600*ms), change(18500*ms, 19*second)), 19 * second},
+		"a chain":                      {at(13*second, 20*second, 29*second), 24 * second},
+		"after the machine is back":    {at(14*second, 22*second, 29*second, 31*second), 33 * second},
+		"across the lapse":             {append(at(15*second), change(13*second, 16*second)), 20 * second},
+		"a link that ends last":        {append(at(14500*ms), change(13*second, 14600*ms), change(22700*ms, 23*second)), 27 * second},
 		"on the silent machine":        {[]NodeChange{{Span{12 * second, 13 * second}, silence.Machine}}, 10 * second},
 	} {
 		e := &evidence{Journal: &Journal{NodeChanges: c.changes}}
