@@ -105,10 +105,12 @@ func (c messagesRule) checkNoRepetition(id string) {
 }
 
 // lacksQuorum reports whether a message is from a node that has long been without its quorum. Each such
-// node reports for itself: see package alarm.
+// node reports for itself until it gets a lease: see package alarm. Beside an absent machine, that takes lapseTime
+// longer than the merge.
 func (c messagesRule) lacksQuorum(m *Message) bool {
 	isOut := func(t time.Duration) bool { return c.outageOf(m.Process, Span{t, t}) != nil }
-	return c.cluster.Kind == Embedded && isOut(m.At-reportAfter) && isOut(m.At) // one outage may follow another
+	isWaiting := isOut(m.At-lapseTime) && slices.ContainsFunc(c.Silences, func(s Silence) bool { return s.contains(m.At) })
+	return c.cluster.Kind == Embedded && isOut(m.At-reportAfter) && (isOut(m.At) || isWaiting) // one outage may follow another
 }
 
 // checkOutageMessages requires one message for a long outage of the server, from the last holder.
@@ -227,7 +229,7 @@ func (c messagesRule) isKilledBeforeRecovery(m *Message) bool {
 	}
 
 	// One round notices the end of the error, and another sends the recovery.
-	reconnected := c.untilReconnected(c.outageOf(m.Process, Span{m.At, m.At})).To
+	reconnected := c.untilReconnected(c.outageOf(m.Process, Span{m.At - lapseTime, m.At})).To
 	return m.Process.To-recoverAfter-2*roundInterval < reconnected
 }
 
