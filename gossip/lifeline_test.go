@@ -66,7 +66,7 @@ func TestClaimsWaitForTheLifeline(t *testing.T) {
 	w := newQuorumWorld(t)
 	oldest := w.join("oldest")
 	follower := w.joinWithLifelineHook(oldest, func(net.Conn) error {
-		time.Sleep(100 * time.Millisecond)
+		time.Sleep(100 * time.Millisecond) // the fault: a slow connection, which the link would overtake
 		return nil
 	})
 	_, err := follower.Lookup(t.Context(), "id") // it travels on the link
