@@ -66,7 +66,7 @@ func (l *life) startChild() {
 		plainLog:    l.log,
 		overruns:    &overruns{},
 		report:      func(treeReport) {},
-		isRemoved:   l.above.isRemoved,
+		isWithin:    l.above.isWithin,
 		draining:    context.Background(),
 	}
 	l.tree = treeLink{overruns: below.overruns}

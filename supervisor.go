@@ -155,8 +155,11 @@ func (s *Supervisor) Add(child Service) error {
 // Remove stops the named child with the cause [ErrShutdown], removes it from s, and returns when
 // the child has stopped. The name of a singleton or job is its id, unless it has a [Child.Name]. If
 // ctx ends first, the error matches ctx.Err(), and the child is still removed. Remove fails if s
-// has no such child, or if the strategy is not [OneForOne]. A child that removes itself must call
-// Remove in a goroutine and not wait for it, because Remove waits for the child.
+// has no such child, or if the strategy is not [OneForOne].
+//
+// A child or a job's run may remove itself, or a child above it: with its own context, or a context
+// derived from that, Remove returns at once. With any other context Remove would wait for its
+// caller, so call it in a goroutine and do not wait for it.
 //
 // A removed singleton or job moves to a replica that has not removed it. If its id has no holder
 // five seconds later, the cluster forgets the id: see [Inspector.Forget]. A job that is added again
@@ -188,6 +191,9 @@ func (s *Supervisor) remove(ctx context.Context, name string) error {
 			logOverrun(scope.logger(), joinPath(scope.path, name), shutdown)
 		}
 	})
+	if isCalledFrom(ctx, m) {
+		return nil // a child cannot wait for itself
+	}
 
 	select {
 	case <-m.removed:

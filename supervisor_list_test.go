@@ -63,6 +63,50 @@ func TestChildrenComeAndGoBeforeAndDuringServe(t *testing.T) {
 	})
 }
 
+func TestJobMayRemoveItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tl, node, s := newTimeline(), highlandertest.New().Node("a"), oneForOne()
+		suite.Must(t, s.Add(cron.Wrap(node, cron.Job{ID: "once", Schedule: "@every 1m", Run: func(ctx context.Context) error {
+			err := s.Remove(ctx, "once")
+			tl.add("removed: %v, %v", err, ctx.Err())
+			return err
+		}})))
+		keepServing(t, s)
+		time.Sleep(time.Minute + time.Second)
+
+		report, err := node.(highlander.Inspector).Inspect(t.Context())
+		suite.Must(t, err)
+		status, err := cron.DecodeStatus(report.IDs[0].Checkpoint)
+		suite.Must(t, err)
+		if run, _ := status.LastRun(); run.Outcome != cron.Succeeded {
+			t.Errorf("the run is recorded as %+v", run)
+		}
+		time.Sleep(time.Hour)
+		tl.mustBe(t, `1m0s removed: <nil>, <nil>`)
+	})
+}
+
+func TestChildWaitsForTheRemovalOfOthersButNotForItsOwn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tl := newTimeline()
+		s := oneForOne(stopsIn(tl, "sibling", time.Second))
+		remover := highlander.ServiceFunc(func(ctx context.Context) error {
+			time.Sleep(time.Minute)
+			for _, name := range []string{"sibling", "parent"} {
+				tl.add("%s removed: %v", name, s.Remove(ctx, name))
+			}
+			return nil
+		})
+		suite.Must(t, s.Add(highlander.Child{Name: "parent", Service: oneForOne(remover)}))
+		keepServing(t, s)
+		time.Sleep(time.Hour)
+		tl.mustBe(t, `
+			1m0s sibling told: shutdown
+			1m1s sibling removed: <nil>
+			1m1s parent removed: <nil>`)
+	})
+}
+
 func TestEmptySupervisorWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { mustLast(t, oneForOne(oneForOne()), time.Hour) })
 }

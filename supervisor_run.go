@@ -350,7 +350,9 @@ func (s *supervision) startChild(c *slot) {
 	below.path, below.draining, below.singleton = c.path, c.draining, c.singleton
 
 	run := below.newRun(s.ctx)
-	below.isRemoved = func() bool { return !run.hasReturned() && (c.isRemoved() || s.scope.isRemoved()) }
+	below.isWithin = func(match func(*member) bool) bool {
+		return !run.hasReturned() && (match(c.member) || s.scope.isWithin(match))
+	}
 	if !s.children.beginRun(c.member, run) {
 		c.drain(nil)
 		return

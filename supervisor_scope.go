@@ -33,8 +33,8 @@ type scope struct {
 
 	run *childRun // of the child that has this scope; nil at the top of a program
 
-	// isRemoved reports whether the child is stopping because it, or a child above it, was removed.
-	isRemoved func() bool
+	// isWithin reports whether match accepts the running child that has this scope, or a child above it.
+	isWithin func(match func(*member) bool) bool
 
 	// draining ends when a supervisor above is going to stop this child, before it is the child's
 	// turn. Singletons below stop then.
@@ -45,6 +45,15 @@ type scope struct {
 }
 
 type scopeKey struct{}
+
+// isRemoved reports whether the child is stopping because it, or a child above it, was removed.
+func (s *scope) isRemoved() bool { return s.isWithin((*member).isRemoved) }
+
+// isCalledFrom reports whether ctx is derived from the context of m's running child, or of a child below it.
+func isCalledFrom(ctx context.Context, m *member) bool {
+	caller, ok := ctx.Value(scopeKey{}).(*scope)
+	return ok && caller.isWithin(func(other *member) bool { return other == m })
+}
 
 // newRun prepares the run of the child that has this scope.
 func (s *scope) newRun(ctx context.Context) *childRun {
@@ -87,7 +96,7 @@ var topScope = scope{
 	maxRestarts: DefaultMaxRestarts,
 	window:      DefaultWindow,
 	report:      func(treeReport) {},
-	isRemoved:   func() bool { return false },
+	isWithin:    func(func(*member) bool) bool { return false },
 	draining:    context.Background(),
 	urgent:      context.Background(),
 }
