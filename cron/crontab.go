@@ -258,7 +258,7 @@ func checkHiddenJob(name, value string) error {
 func (p *crontabParser) warningFor(name, value string) string {
 	switch {
 	case name == "MAILTO" && value != "":
-		return "MAILTO is ignored: the output of a job goes to the log, marked with its id"
+		return "MAILTO is ignored: the output of a job goes to the log; for a mail about failures, use --notify of highlander cron"
 	case name == "RANDOM_DELAY":
 		return "RANDOM_DELAY is ignored: jobs start at their ticks"
 	case name == "USER" || name == "LOGNAME":

@@ -75,7 +75,7 @@ func TestTestMessageOfTheManualArrivesAsJSON(t *testing.T) {
 	}))
 	defer webhook.Close()
 
-	script := regexp.MustCompile(`https://\S+`).ReplaceAllString(manual.Block(t, "operate/alerts.md", "#!/bin/sh"), "--noproxy '*' "+webhook.URL)
+	script := regexp.MustCompile(`https://\S+`).ReplaceAllString(manual.Block(t, "operate/alerts.md", "#!/bin/sh\ntext="), "--noproxy '*' "+webhook.URL)
 	example := strings.NewReplacer(
 		"highlander serve", `"$0" serve`, "gossip://", `"$1"`, "/etc/highlander/notify", `"$2"`, "echo A test", `echo "A <test> &"`,
 	).Replace(manual.Block(t, "operate/alerts.md", "highlander serve --cluster gossip://"))

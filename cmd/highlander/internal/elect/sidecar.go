@@ -107,7 +107,7 @@ func (s *sidecar) serve(ctx context.Context) error {
 	}
 
 	watched := alarm.Program{IDs: []string{s.cfg.ID}}
-	s.node.ReportSlowJoin(watched)
+	defer s.node.ReportSlowJoin(context.WithoutCancel(ctx), watched)()
 	cluster, guarded, err := s.node.Join(ctx)
 	if err != nil {
 		return err

@@ -67,8 +67,8 @@ func (c *Client) Signal(sig syscall.Signal) {
 func (c *Client) Close() { c.close() }
 
 // Run runs cmd, and returns when the command and all its descendants have ended. When ctx ends, or when
-// the main process exits and leaves other processes behind, the command gets cmd.StopSignal, and
-// SIGKILL after cmd.Shutdown.
+// the main process exits and leaves other processes behind without Options.Background, the command gets
+// cmd.StopSignal, and SIGKILL after cmd.Shutdown.
 //
 // deadline returns the time at which the guard kills the command, even if highlander is frozen. The
 // guard does not start a command after that time either. deadline is called every 100 ms on another
@@ -81,5 +81,6 @@ func (c *Client) Close() { c.close() }
 // ErrGuardDied. After ErrGuardDied, the next Run starts a new guard, or returns the error of that
 // attempt.
 func (c *Client) Run(ctx context.Context, cmd Command, deadline func() time.Time) (Exit, error) {
-	return c.run(ctx, Task{Command: cmd, Deadline: deadline, Output: c.opts.Output, ErrorOutput: c.opts.ErrorOutput, KeepInput: c.opts.KeepInput})
+	o := c.opts
+	return c.run(ctx, Task{Command: cmd, Deadline: deadline, Output: o.Output, ErrorOutput: o.ErrorOutput, KeepInput: o.KeepInput, Background: o.Background})
 }

@@ -27,8 +27,8 @@
 //   - An orphan is a process whose parent has exited. On Linux, highlander and the guard are subreapers
 //     (see prctl(2)), so an orphan becomes a child of the guard, or of highlander if the guard has
 //     died.
-//   - A background process is a process that keeps running after the main process has exited. A Client
-//     stops background processes. A Group can let them run, under the same deadline.
+//   - A background process is a process that keeps running after the main process has exited. It is
+//     stopped, unless [Task.Background] lets it run under the same deadline.
 //   - A daemon is a background process in another Unix session, if the command has ended by itself,
 //     with any exit code. An orphan that may belong to several runs also counts as a daemon. Stopping a
 //     run spares its daemons: see [Daemons].
@@ -175,6 +175,9 @@ type Options struct {
 	// KeepInput gives commands highlander's standard input even if Output is set, unless it is a
 	// terminal.
 	KeepInput bool
+
+	// Background is the [Task.Background] of each run of a [Client].
+	Background func(Exit)
 }
 
 // Task is a command for [Group.Run], with its streams, its deadline and the callbacks for its run.

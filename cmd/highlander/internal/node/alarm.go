@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"log/slog"
 	"slices"
 	"strconv"
@@ -37,6 +36,7 @@ type Alarm struct {
 	timeout time.Duration
 	log     *slog.Logger
 	queue   *async.Queue
+	slots   chan struct{} // has an element for each command that still has processes
 
 	ctx  context.Context // ends the commands
 	stop context.CancelCauseFunc
@@ -54,23 +54,26 @@ type Alarm struct {
 func (n *Node) NewAlarm(ctx context.Context) *Alarm {
 	log := n.cfg.Log
 	a := &Alarm{cfg: n.cfg.Alarm, cluster: n.joined, hint: n.hint, timeout: AlarmTimeout, log: log, stopWatching: func() {}}
+	a.slots = make(chan struct{}, maxAlarmCommands)
 	a.ctx, a.stop = context.WithCancelCause(ctx)
 	a.queue = async.NewQueue(func(n int) { log.Error("too many failures at once; --on-failure was not run for some", "failures", n) })
 	return a
 }
 
 // ReportSlowJoin sends a message if [Node.Join], which is to be called next, takes too long, and
-// a recovery when it has then succeeded. The commands end with the node.
-func (n *Node) ReportSlowJoin(program alarm.Program) {
+// a recovery when it has then succeeded. The end of ctx kills the commands. Call stop before
+// [Node.Close]; it waits for the commands as [Alarm.Close] does.
+func (n *Node) ReportSlowJoin(ctx context.Context, program alarm.Program) (stop func()) {
 	if n.cfg.Alarm.isEmpty() || len(program.IDs) == 0 || program.GivesUp {
-		return
+		return func() {}
 	}
 
-	a := n.NewAlarm(n.helping)
-	n.Go(func(context.Context) {
-		defer a.Close()
-		alarm.ReportSlowJoin(a.ctx, program.IDs[0], n.hasJoined, func() highlander.Cluster { return n.joined }, a.receivers())
+	a := n.NewAlarm(ctx)
+	to := a.receivers()
+	a.startWatching(func(ctx context.Context) {
+		alarm.ReportSlowJoin(ctx, program.IDs[0], n.hasJoined, func() highlander.Cluster { return n.joined }, to)
 	})
+	return a.Close
 }
 
 // Context returns a context in which singletons report their failures.
@@ -110,9 +113,14 @@ func (a *Alarm) Watch(program alarm.Program) {
 
 	watcher := alarm.NewWatcher(cluster, program, a.receivers())
 	a.watcher.Store(watcher)
+	a.startWatching(watcher.Run)
+}
+
+// startWatching runs watch in a goroutine until stopWatching is called.
+func (a *Alarm) startWatching(watch func(context.Context)) {
 	var running sync.WaitGroup
 	ctx, cancel := context.WithCancel(a.ctx)
-	running.Go(func() { watcher.Run(ctx) })
+	running.Go(func() { watch(ctx) })
 	a.stopWatching = func() {
 		cancel()
 		running.Wait()
@@ -145,7 +153,7 @@ func (a *Alarm) notify(m alarm.Message) error {
 		state = "recovered"
 	}
 
-	if err := a.run(a.cfg.Notify, append(alarmEnviron(m), "HIGHLANDER_STATE="+state)); err != nil {
+	if err := a.run("--notify", a.cfg.Notify, append(alarmEnviron(m), "HIGHLANDER_STATE="+state)); err != nil {
 		a.log.Error("--notify has failed", "id", m.ID, "problem", m.Kind, "state", state, "error", err)
 		return err
 	}
@@ -165,42 +173,17 @@ func (a *Alarm) deliver(m alarm.Message) {
 		return
 	}
 
-	if err := a.run(args, alarmEnviron(m)); err != nil {
+	if err := a.run(flag, args, alarmEnviron(m)); err != nil {
 		a.log.Error(flag+" has failed", "id", m.ID, "error", err)
 	} else {
 		a.log.Info(flag+" has run", "id", m.ID, "problem", m.Kind)
 	}
 }
 
-// run runs a command under a guard, so that nothing of it outlives its time-out or highlander.
-func (a *Alarm) run(args, env []string) error {
-	if a.ctx.Err() != nil {
-		return fmt.Errorf("highlander has ended before its turn: %w", context.Cause(a.ctx))
-	}
-	check, err := startCommandCheck(args, "", highlander.LeaseInfo{})
-	if err != nil {
-		return err
-	}
-	defer check.close()
-
-	ctx, cancel := context.WithTimeoutCause(a.ctx, a.timeout, a.timedOut())
-	defer cancel()
-	exit, lastLine, err := check.runWith(ctx, env)
-	switch {
-	case err != nil:
-		return err
-	case exit.Code == 0:
-		return nil
-	case lastLine == "":
-		return exit
-	}
-	return fmt.Errorf("%w: %s", exit, lastLine)
-}
-
-func (a *Alarm) timedOut() error { return fmt.Errorf("it was killed after %v", a.timeout) }
-
-// Close ends the watch, and waits for the commands that are due, but for no longer than one may take.
+// Close ends the watch, and waits for the commands that are due and for what they have forked, but for no
+// longer than one may take.
 func (a *Alarm) Close() {
+	limit := time.Now().Add(a.timeout + async.FlushTime) // a process of another user may survive SIGKILL
 	defer time.AfterFunc(a.timeout, func() { a.stop(a.timedOut()) }).Stop()
 	defer a.stop(nil)
 	if a.stopCluster != nil {
@@ -209,6 +192,13 @@ func (a *Alarm) Close() {
 	a.stopWatching()
 	a.clusterWatch.Wait()
 	a.queue.Flush(a.timeout + async.FlushTime)
+	for range maxAlarmCommands {
+		select {
+		case a.slots <- struct{}{}:
+		case <-time.After(time.Until(limit)):
+			return
+		}
+	}
 }
 
 // alarmEnviron returns the environment of the command. A variable that does not apply is empty.

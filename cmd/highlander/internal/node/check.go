@@ -45,7 +45,7 @@ func StartChecks(cfg CheckConfig, dir string, standby highlander.LeaseInfo) (*Ch
 		health = append(health, func(ctx context.Context) error { return checkURL(ctx, cfg.HealthURL) })
 	}
 	if cfg.HealthArgs != nil {
-		check, err := startCommandCheck(cfg.HealthArgs, dir, standby)
+		check, err := startCommandCheck(cfg.HealthArgs, dir, standby, nil)
 		if err != nil {
 			return nil, fmt.Errorf("--health-cmd: %w", err)
 		}
@@ -58,7 +58,7 @@ func StartChecks(cfg CheckConfig, dir string, standby highlander.LeaseInfo) (*Ch
 	}
 
 	if cfg.OnlyIfArgs != nil {
-		check, err := startCommandCheck(cfg.OnlyIfArgs, dir, standby)
+		check, err := startCommandCheck(cfg.OnlyIfArgs, dir, standby, nil)
 		if err != nil {
 			c.Close()
 			return nil, fmt.Errorf("--only-if: %w", err)

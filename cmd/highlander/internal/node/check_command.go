@@ -29,13 +29,14 @@ type commandCheck struct {
 }
 
 // startCommandCheck starts the guard for a command, but does not run the command yet. standby provides
-// the command's environment variables when it runs without a lease.
-func startCommandCheck(args []string, dir string, standby highlander.LeaseInfo) (*commandCheck, error) {
+// the command's environment variables when it runs without a lease. background may be nil: see
+// [guard.Options].
+func startCommandCheck(args []string, dir string, standby highlander.LeaseInfo, background func(guard.Exit)) (*commandCheck, error) {
 	output, err := pool.StartCapture()
 	if err != nil {
 		return nil, err
 	}
-	client, err := guard.Start(output.Attach(guard.Options{Logger: slog.New(slog.DiscardHandler)}))
+	client, err := guard.Start(output.Attach(guard.Options{Logger: slog.New(slog.DiscardHandler), Background: background}))
 	if err != nil {
 		output.Close()
 		return nil, err
@@ -64,28 +65,27 @@ func (c *commandCheck) run(ctx context.Context) error {
 		lease = c.standby
 	}
 
-	exit, lastLine, err := c.runWith(ctx, leaseEnviron(lease))
-	switch {
+	exit, err := c.runWith(ctx, leaseEnviron(lease))
+	switch lastLine := c.lastLine(); {
 	case err != nil:
 		return err
 	case exit.Code == 0:
 		return nil
-	case lastLine == "":
-		return fmt.Errorf("the check exited with code %d", exit.Code)
+	case lastLine != "":
+		return fmt.Errorf("the check exited with code %d: %s", exit.Code, lastLine)
 	}
-	return fmt.Errorf("the check exited with code %d: %s", exit.Code, lastLine)
+	return fmt.Errorf("the check exited with code %d", exit.Code)
 }
 
-// runWith runs the command once with the environment env, and returns its exit status and the last line
-// of its output. Calls must not overlap.
-func (c *commandCheck) runWith(ctx context.Context, env []string) (exit guard.Exit, lastLine string, err error) {
+// runWith runs the command once with the environment env, and returns its exit status. Calls must not
+// overlap.
+func (c *commandCheck) runWith(ctx context.Context, env []string) (exit guard.Exit, err error) {
 	command := c.command
 	command.Env = env
 	deadline, _ := ctx.Deadline()
 
 	c.output.BeginRun()
 	exit, err = c.guard.Run(ctx, command, func() time.Time { return deadline })
-	lastLine = lastLineOf(c.output.Tail())
 	wasStopped := err == nil && exit.Code != 0 && ctx.Err() != nil
 	if wasStopped || errors.Is(err, guard.ErrDeadline) {
 		// The guard may notice the deadline just before ctx does. Wait for ctx, because its cause
@@ -93,8 +93,11 @@ func (c *commandCheck) runWith(ctx context.Context, env []string) (exit guard.Ex
 		<-ctx.Done()
 		err = context.Cause(ctx)
 	}
-	return exit, lastLine, err
+	return exit, err
 }
+
+// lastLine returns the last line that the latest run has printed.
+func (c *commandCheck) lastLine() string { return lastLineOf(c.output.Tail()) }
 
 func (c *commandCheck) close() {
 	c.guard.Close()

@@ -119,7 +119,7 @@ func (n *cronNode) serve(ctx context.Context) error {
 		name = tab.Name
 	}
 
-	n.node.ReportSlowJoin(alarm.OfCrontab(name, n.linesOf(n.cfg.Jobs)))
+	defer n.node.ReportSlowJoin(n.kill, alarm.OfCrontab(name, n.linesOf(n.cfg.Jobs)))()
 	cluster, guarded, err := n.node.Join(ctx)
 	switch {
 	case errors.Is(err, context.Canceled): // by a signal

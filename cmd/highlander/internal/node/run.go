@@ -212,7 +212,7 @@ func (r *runner) serve(ctx, aborting context.Context) error {
 	}
 
 	watched := alarm.Program{IDs: []string{r.cfg.ID}, NoRestart: r.cfg.Restart == RestartNo, GivesUp: r.cfg.WaitLimited}
-	r.node.ReportSlowJoin(watched)
+	defer r.node.ReportSlowJoin(aborting, watched)()
 	cluster, guarded, err := r.join(ctx)
 	switch {
 	case errors.Is(err, context.Canceled): // by a signal

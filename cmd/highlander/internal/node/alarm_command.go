@@ -1,0 +1,78 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"highlander"
+	"highlander/cmd/highlander/internal/guard"
+)
+
+// maxAlarmCommands limits how many commands of an Alarm may have processes at once, since each has a guard.
+const maxAlarmCommands = 8
+
+// run runs the command of a flag, and returns its result when its main process has exited. The processes that it
+// has forked may go on until its time-out, because sendmail often delivers in such a process. They do not change
+// the result, and do not delay the saving of that result or the next message.
+func (a *Alarm) run(flag string, args, env []string) error {
+	select {
+	case a.slots <- struct{}{}:
+	case <-a.ctx.Done():
+		return a.tooLate()
+	}
+
+	var first sync.Once
+	result := make(chan error, 1)
+	report := func(err error) { first.Do(func() { result <- err }) }
+	go func() { // Close waits for its slot
+		defer func() { <-a.slots }()
+		report(a.runToEnd(flag, args, env, report))
+	}()
+	return <-result
+}
+
+// runToEnd runs a command under a guard, so that nothing of it outlives its time-out or highlander. If the main
+// process leaves other processes behind, it passes the result to exited before it waits for those.
+func (a *Alarm) runToEnd(flag string, args, env []string, exited func(error)) (err error) {
+	if a.ctx.Err() != nil {
+		return a.tooLate()
+	}
+	var check *commandCheck
+	hasForked := false
+	check, err = startCommandCheck(args, "", highlander.LeaseInfo{}, func(exit guard.Exit) {
+		hasForked = true
+		exited(errorOfExit(exit, check.lastLine()))
+	})
+	if err != nil {
+		return err
+	}
+	defer check.close()
+
+	ctx, cancel := context.WithTimeoutCause(a.ctx, a.timeout, a.timedOut())
+	defer cancel()
+	exit, err := check.runWith(ctx, env)
+	if hasForked && ctx.Err() != nil {
+		a.log.Warn("killed what the command of a message had left running", "flag", flag, "cause", context.Cause(ctx))
+	}
+	if err != nil {
+		return err
+	}
+	return errorOfExit(exit, check.lastLine())
+}
+
+func errorOfExit(exit guard.Exit, lastLine string) error {
+	switch {
+	case exit.Code == 0:
+		return nil
+	case lastLine == "":
+		return exit
+	}
+	return fmt.Errorf("%w: %s", exit, lastLine)
+}
+
+func (a *Alarm) timedOut() error { return fmt.Errorf("it was killed after %v", a.timeout) }
+
+func (a *Alarm) tooLate() error {
+	return fmt.Errorf("highlander has ended before its turn: %w", context.Cause(a.ctx))
+}
