@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"highlander/internal/test/endpoint"
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
 	"highlander/store"
@@ -18,6 +19,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	endpoint.UseResolver()
 	os.Exit(m.Run())
 }
 

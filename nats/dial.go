@@ -27,7 +27,8 @@ type dialer struct {
 	options nats.Options
 	files   credentialFiles
 
-	progress atomic.Pointer[error] // for a caller that cannot wait for the end of a login
+	progress  atomic.Pointer[error] // for a caller that cannot wait for the end of a login
+	certNames redial.CertNames
 
 	mu         sync.Mutex // held during dial
 	last       *nats.Conn // the previous connection; nil at first
@@ -80,23 +81,50 @@ func (d *dialer) dial(ctx context.Context) (*nats.Conn, error) {
 }
 
 // try connects to one server.
-func (d *dialer) try(ctx context.Context, server string) (*nats.Conn, error) {
+func (d *dialer) try(ctx context.Context, server string) (conn *nats.Conn, err error) {
+	if slices.Contains(d.configured(), server) {
+		conn, err = d.login(ctx, server, "")
+	} else {
+		conn, err = d.tryAdvertised(ctx, server)
+	}
+	if err != nil && ctx.Err() == nil && !isDown(err) {
+		d.progress.Store(new(explainDial(err)))
+	}
+	return conn, err
+}
+
+// tryAdvertised connects to a server that the options do not name.
+func (d *dialer) tryAdvertised(ctx context.Context, server string) (*nats.Conn, error) {
+	var configured []string
+	for _, other := range d.configured() {
+		configured = append(configured, hostOf(other))
+	}
+
+	// Servers advertise IP addresses, and their certificates mostly have names. Like package nats, first try
+	// the name of the server that has advertised them.
+	var likely string
+	if _, err := netip.ParseAddrPort(hostOf(server)); err == nil {
+		likely = d.tlsName
+	}
+	return redial.ConnectAnnounced(&d.certNames, hostOf(server), configured, func(serverName string) (*nats.Conn, error) {
+		return d.login(ctx, server, cmp.Or(serverName, likely))
+	})
+}
+
+// login connects to one server, and verifies its certificate under serverName unless that is empty.
+func (d *dialer) login(ctx context.Context, server, serverName string) (*nats.Conn, error) {
 	if ctx.Err() != nil { // connectTo would still log in through a dialer of the program
 		return nil, context.Cause(ctx)
 	}
-	o, err := d.optionsFor(server)
+	o, err := d.optionsFor(server, serverName)
 	if err != nil {
 		return nil, err
 	}
 	var running sync.WaitGroup
 	defer running.Wait()
-	conn, err := redial.Login(ctx, &running, func(ctx context.Context, progress *redial.Progress) (*nats.Conn, error) {
+	return redial.Login(ctx, &running, func(ctx context.Context, progress *redial.Progress) (*nats.Conn, error) {
 		return connectTo(ctx, o, progress)
 	}, (*nats.Conn).Close)
-	if err != nil && ctx.Err() == nil && !isDown(err) {
-		d.progress.Store(new(explainDial(err)))
-	}
-	return conn, err
 }
 
 // isDown reports whether an attempt has failed because no connection was accepted or answered.
@@ -146,7 +174,7 @@ func (d *dialer) servers() []string {
 	return servers
 }
 
-func (d *dialer) optionsFor(server string) (nats.Options, error) {
+func (d *dialer) optionsFor(server, serverName string) (nats.Options, error) {
 	o := d.options
 	o.Url, o.Servers = server, nil
 	// Package nats requires TLS of all servers if one URL asks for it, but sees only one URL here.
@@ -155,12 +183,9 @@ func (d *dialer) optionsFor(server string) (nats.Options, error) {
 		return o, err
 	}
 
-	// Servers advertise IP addresses, and their certificates mostly have names. Like package
-	// nats, verify the name of the server that has advertised them.
-	_, notIP := netip.ParseAddrPort(hostOf(server))
-	if notIP == nil && d.tlsName != "" && !slices.Contains(d.configured(), server) {
+	if serverName != "" {
 		o.TLSConfig = cmp.Or(o.TLSConfig, &tls.Config{MinVersion: tls.VersionTLS12}).Clone()
-		o.TLSConfig.ServerName = cmp.Or(o.TLSConfig.ServerName, d.tlsName)
+		o.TLSConfig.ServerName = cmp.Or(o.TLSConfig.ServerName, serverName)
 	}
 	return o, nil
 }

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -96,20 +97,32 @@ func (c *config) dialPlain(ctx context.Context, network, addr string) (net.Conn,
 	return conn, err
 }
 
-// dial makes a connection, with the present content of the files for TLS.
+// dial makes a connection, with TLS if the URL asks for it.
 func (c *config) dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	if c.tls == nil {
+	host, _, _ := net.SplitHostPort(addr)
+	switch {
+	case c.tls == nil:
 		return c.dialPlain(ctx, network, addr)
+	case isIP(host):
+		// Certificates mostly have names, so first try the first host of the URL, as go-redis does.
+		if first, _, _ := net.SplitHostPort(c.hosts[0]); !isIP(first) {
+			host = first
+		}
+	case slices.Contains(c.hosts, addr):
+		return c.dialTLS(ctx, network, addr, host)
 	}
+	return redial.ConnectAnnounced(&c.certNames, addr, c.hosts, func(serverName string) (net.Conn, error) {
+		return c.dialTLS(ctx, network, addr, cmp.Or(serverName, host))
+	})
+}
+
+// dialTLS makes a connection with the present content of the files for TLS.
+func (c *config) dialTLS(ctx context.Context, network, addr, serverName string) (net.Conn, error) {
 	settings, err := c.tls.Config()
 	if err != nil {
 		return nil, err
 	}
-	// Servers mostly announce IP addresses, and certificates mostly have names. For an
-	// address, the name of the first host stays, as it does in go-redis.
-	if host, _, _ := net.SplitHostPort(addr); !isIP(host) || isIP(settings.ServerName) {
-		settings.ServerName = host
-	}
+	settings.ServerName = serverName
 	certificate := settings.GetClientCertificate
 	settings.GetClientCertificate = func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		c.wasAskedForCert.Store(true)

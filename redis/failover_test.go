@@ -42,7 +42,16 @@ func monitor(name string, primary redisServer) string {
 	return fmt.Sprintf("sentinel monitor %s %s 2", name, strings.Replace(primary.addr(), ":", " ", 1))
 }
 
-func startSentinels(t *testing.T) (d deployment) {
+// starter starts a server with more arguments, or a Sentinel with the lines of its configuration.
+type starter func(t *testing.T, settings ...string) redisServer
+
+func startPlainServer(t *testing.T, args ...string) redisServer { return startServer(t, args...) }
+
+func startSentinels(t *testing.T) deployment {
+	return startSentinelsWith(t, startPlainServer, startSentinel)
+}
+
+func startSentinelsWith(t *testing.T, startServer, startSentinel starter) (d deployment) {
 	t.Helper()
 	d.primary, d.replica = startServer(t, replicaOptions...), startServer(t, replicaOptions...)
 	for _, s := range []redisServer{d.primary, d.replica} {
@@ -63,7 +72,9 @@ func startSentinels(t *testing.T) (d deployment) {
 	return d
 }
 
-func startRedisCluster(t *testing.T) (d deployment) {
+func startRedisCluster(t *testing.T) deployment { return startRedisClusterWith(t, startPlainServer) }
+
+func startRedisClusterWith(t *testing.T, startServer starter) (d deployment) {
 	t.Helper()
 	var nodes []redisServer
 	for range 4 {
@@ -122,6 +133,9 @@ type opener func(prefix string, opts ...store.Option) (*store.Cluster, error)
 
 func byURL(url string) opener {
 	return func(prefix string, opts ...store.Option) (*store.Cluster, error) {
+		if strings.Contains(url, "?") {
+			return redis.Open(url+"&prefix="+prefix, opts...)
+		}
 		return redis.Open(url+"?prefix="+prefix, opts...)
 	}
 }

@@ -14,12 +14,14 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
+	"highlander/internal/test/endpoint"
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
 )
 
 func TestMain(m *testing.M) {
 	logging.Disable()
+	endpoint.UseResolver()
 	suite.Parallel(4)
 	os.Exit(m.Run())
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"highlander/internal/connect/clusterurl"
+	"highlander/internal/connect/redial"
 	"highlander/internal/connect/smallfile"
 	"highlander/store"
 )
@@ -44,6 +45,7 @@ type config struct {
 
 	hasLoggedIn     atomic.Bool
 	wasAskedForCert atomic.Bool
+	certNames       redial.CertNames
 }
 
 var (

@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	client "github.com/nats-io/nats.go"
 
+	"highlander/internal/test/endpoint"
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
 )
@@ -33,6 +34,7 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
+	endpoint.UseResolver()
 	suite.Parallel(4)
 	os.Exit(m.Run())
 }

@@ -14,16 +14,17 @@ import (
 	"time"
 )
 
-// WriteSelfSigned writes a certificate for an IP address, and its key, into a directory. The
-// certificate serves as that of a server, of a client and of their authority.
-func WriteSelfSigned(dir, ip string) (certFile, keyFile string, err error) {
+// WriteSelfSigned writes a certificate for an IP address and some names, and its key, into a directory.
+// The certificate serves as that of a server, of a client and of their authority.
+func WriteSelfSigned(dir, ip string, names ...string) (certFile, keyFile string, err error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return "", "", err
 	}
 	template := &x509.Certificate{
-		Subject:               pkix.Name{CommonName: "highlander test"},
+		Subject:               pkix.Name{CommonName: "highlander test", Organization: names}, // OpenSSL finds an authority by its subject
 		IPAddresses:           []net.IP{net.ParseIP(ip)},
+		DNSNames:              names,
 		NotBefore:             time.Now().Add(-time.Hour),
 		NotAfter:              time.Now().Add(24 * time.Hour),
 		IsCA:                  true,

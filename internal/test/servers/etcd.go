@@ -86,8 +86,13 @@ func (m *EtcdMember) command(program, name, all string) *exec.Cmd {
 // ServeTLS restarts the member, so that it also listens at addr, with TLS. It demands a client
 // certificate there. The files are those of [WriteSelfSigned].
 func (m *EtcdMember) ServeTLS(addr, certFile, keyFile string) error {
+	return m.ServeTLSToAll(addr, certFile, keyFile, "--trusted-ca-file="+certFile, "--client-cert-auth")
+}
+
+// ServeTLSToAll is ServeTLS without the demand for a client certificate, and with more arguments.
+func (m *EtcdMember) ServeTLSToAll(addr, certFile, keyFile string, args ...string) error {
 	m.moreURLs = []string{"https://" + addr}
-	m.moreArgs = []string{"--cert-file=" + certFile, "--key-file=" + keyFile, "--trusted-ca-file=" + certFile, "--client-cert-auth"}
+	m.moreArgs = append(args, "--cert-file="+certFile, "--key-file="+keyFile)
 	return m.Restart()
 }
 
