@@ -50,7 +50,7 @@ type Cluster struct {
 	asked           chan struct{} // has room for one: a question waits for the watch
 
 	writeCheck
-	written chan struct{} // closed when the server has stored the first session of this node
+	written chan struct{} // closed when the server has stored the first renewal of this node
 
 	closeOnce sync.Once
 	closing   chan struct{} // closed when Close is called
@@ -117,6 +117,7 @@ func New(s Store, o Options) (*Cluster, error) {
 	if sizer, ok := s.(hooks.CrowdSizer); ok {
 		c.config.CrowdSize = int(sizer.CrowdSize())
 	}
+	_, c.config.SingleRight = s.(hooks.SingleRight)
 	if !o.WithoutProof {
 		c.prover, _ = s.(DeathProver)
 	}

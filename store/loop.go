@@ -117,7 +117,7 @@ func (c *Cluster) step() leasing.Instant {
 	c.updateLeases(ready)
 	c.completeOperations(ready.Completed)
 	c.report(ready)
-	if c.node.IsStored() && !c.hasWritten() {
+	if c.node.MayRenew() && !c.hasWritten() {
 		close(c.written)
 	}
 	if ready.PeersChanged {

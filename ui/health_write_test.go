@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -22,12 +23,14 @@ import (
 // login is a store that may only read until mayWrite is set.
 type login struct {
 	store.Store
-	mayWrite atomic.Bool
-	writes   atomic.Int64 // including the refused ones
+	mayWrite  atomic.Bool
+	mayCreate bool         // even without mayWrite
+	writes    atomic.Int64 // including the refused ones
 }
 
 func (l *login) Swap(ctx context.Context, records ...store.Record) error {
-	if l.writes.Add(1); !l.mayWrite.Load() {
+	updates := slices.ContainsFunc(records, func(r store.Record) bool { return r.Revision != "" })
+	if l.writes.Add(1); !l.mayWrite.Load() && (updates || !l.mayCreate) {
 		return errors.New("permission denied for postgres://app:s3cret@db/shop")
 	}
 	return l.Store.Swap(ctx, records...)
@@ -94,6 +97,31 @@ func TestNodeIsReadyOnlyOnceTheServerHasAcceptedAWrite(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestNodeThatMayOnlyCreateRecordsIsNotReady(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster, login := openWithLogin(t)
+		login.mayCreate = true
+		probes := ui.Health(highlander.Wrap(cluster, highlander.ChildSpec{ID: "x", Service: highlander.ServiceFunc(awaitStop)}))
+		for range 60 { // each session expires, and the node creates another
+			expectProbe(t, probes, "/readyz", 503, "has not accepted a write")
+			time.Sleep(time.Second)
+		}
+		expectProbe(t, probes, "/readyz", 503, "permission denied")
+	})
+}
+
+func TestFirstProbePassesWithoutWaitingForARegularRenewal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster, login := openWithLogin(t)
+		login.mayWrite.Store(true)
+		began := time.Now()
+		expectProbe(t, ui.Health(highlander.Wrap(cluster, highlander.ChildSpec{ID: "x", Service: highlander.ServiceFunc(awaitStop)})), "/readyz", 200, "")
+		if waited, writes := time.Since(began), login.writes.Load(); waited > 100*time.Millisecond || writes != 2 {
+			t.Errorf("the probe has passed after %v and %d writes", waited, writes)
+		}
+	})
 }
 
 // The probe of such a program keeps passing once it has passed, so it must not pass too early.

@@ -6,7 +6,7 @@
 //   - A cluster to a singleton: the optional interfaces [JobLease] and [ServerLease], and what all
 //     clusters implement in the same way, such as [Ending] and [HiddenID].
 //   - Singletons and supervisors to the command, ui and metrics: [Tree], [CheckWrite] and [WithAlarm].
-//   - A node to its store: [Role].
+//   - A node to its store: [Role], and in return [SingleRight].
 //   - A simulation to packages gossip and store: [NewPort] and [CrowdSizer].
 //
 // The root package imports hooks, so hooks cannot name its types.

@@ -13,6 +13,9 @@ type Config struct {
 	RenewInterval time.Duration // time between a holder's renewals; DefaultRenewInterval if zero
 	RideOut       time.Duration // how long leases may last without a confirmed renewal; zero disables rule Ride out
 	CrowdSize     int           // cluster size above which nodes rest; DefaultCrowdSize if zero; only tests set it
+
+	// SingleRight says that a node which may create a record may also update it.
+	SingleRight bool
 }
 
 // Node is the protocol state of one process. It passes each event to the parts that the event concerns, and

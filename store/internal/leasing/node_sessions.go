@@ -86,7 +86,8 @@ func (n *Node) renew() Instant {
 // renewalDueAt returns when to send the next renewal.
 func (n *Node) renewalDueAt() Instant {
 	// Publish a new hint at once. With a long TTL, status would otherwise show the old hint for minutes.
-	if n.own.hasUnsentHint() {
+	// The first update of the record is urgent too, because the readiness probe waits for it.
+	if n.own.hasUnsentHint() || n.own.awaitsFirstUpdate() {
 		return n.now
 	}
 	if n.own.current.announcesRest() {

@@ -97,6 +97,7 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 	n.tokenFloor = max(n.tokenFloor, answer)
 	switch {
 	case isOwn:
+		n.own.noteStored()
 		n.confirmRenewal(s.Beat)
 	case s.Beat > before.Beat:
 		n.noteRenewalOfOther()

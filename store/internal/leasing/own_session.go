@@ -25,6 +25,9 @@ type ownSession struct {
 	beat     uint64 // sessionValue.Beat of the last renewal sent; grows within a session
 	hint     string // the text to publish as highlander.Member.Hint
 	sentHint string // the hint in the last renewal sent
+
+	createBeat uint64 // sessionValue.Beat of the last write that was to create the session's record
+	mayUpdate  bool   // the server has stored a write that needs the rights of a renewal, in any session
 }
 
 // nextKey returns the key for the next session.
@@ -81,7 +84,23 @@ func (o *ownSession) nextRenewal(clock clock, w *watch, interval time.Duration) 
 	}
 }
 
-func (o *ownSession) noteSent(renewal sessionValue) { o.beat, o.sentHint = renewal.Beat, renewal.Hint }
+func (o *ownSession) noteSent(renewal sessionValue) {
+	o.beat, o.sentHint = renewal.Beat, renewal.Hint
+	if o.current.revision == "" {
+		o.createBeat = renewal.Beat
+	}
+}
+
+// noteStored is called when the watch reports the record of the current session.
+func (o *ownSession) noteStored() {
+	if o.current.revision != "" && (o.config.SingleRight || o.current.Beat > o.createBeat) {
+		o.mayUpdate = true
+	}
+}
+
+// awaitsFirstUpdate reports whether the session's record is stored, but this node has yet to show that it may
+// update a record too.
+func (o *ownSession) awaitsFirstUpdate() bool { return !o.mayUpdate && o.current.revision != "" }
 
 // retryBy makes sure that an unconfirmed renewal is retried no later than the given instant.
 func (o *ownSession) retryBy(at Instant) {

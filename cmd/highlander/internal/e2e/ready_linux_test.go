@@ -12,6 +12,7 @@ func TestNodeIsReadyOnlyOnceItsLoginMayWrite(t *testing.T) {
 	for name, create := range map[string]func(*testing.T) limitedLogin{
 		"etcd":                      etcdReader,
 		"kubernetes":                kubernetesReader,
+		"kubernetes without update": kubernetesCreator,
 		"mysql":                     mysqlReader,
 		"nats":                      natsReader,
 		"postgres":                  postgresReader,
@@ -53,6 +54,13 @@ func TestNodeIsReadyOnlyOnceItsLoginMayWrite(t *testing.T) {
 			worker.stdout.next("started")
 		})
 	}
+}
+
+func TestWaitGivesUpIfTheLoginMayOnlyCreateRecords(t *testing.T) {
+	t.Parallel()
+	p := startNode(t, kubernetesCreator(t).url, "echo ran", "--wait", "0")
+	p.exits(1)
+	p.stderr.has("the server has not accepted this node's writes")
 }
 
 func TestUnitStatusGivesTheReasonWhyTheServerRefusesWrites(t *testing.T) {

@@ -171,7 +171,14 @@ func natsReader(t *testing.T) limitedLogin {
 	}
 }
 
-func kubernetesReader(t *testing.T) limitedLogin {
+func kubernetesReader(t *testing.T) limitedLogin { return kubernetesLogin(t, "get, list, watch") }
+
+// kubernetesCreator has the rights that a Role with resourceNames leaves.
+func kubernetesCreator(t *testing.T) limitedLogin {
+	return kubernetesLogin(t, "get, list, watch, create")
+}
+
+func kubernetesLogin(t *testing.T, verbs string) limitedLogin {
 	s := sharedServer(t, "kubernetes", startKubernetes).serverProcess.(*servers.Kubernetes)
 	namespace, err := s.NewNamespace(t.Context())
 	must(t, err)
@@ -188,7 +195,7 @@ func kubernetesReader(t *testing.T) limitedLogin {
 	runEarlier(t, servers.KubernetesURL(namespace, s.Kubeconfig()))
 
 	create("/api", "serviceaccounts", "metadata: {name: reader}")
-	allow("read", "get, list, watch")
+	allow("read", verbs)
 	var request struct{ Status struct{ Token string } }
 	must(t, json.Unmarshal(create("/api", "serviceaccounts/reader/token", "spec: {}"), &request))
 	kubeconfig := writeFile(t, "kubeconfig", "", 0o600)

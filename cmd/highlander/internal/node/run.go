@@ -18,6 +18,7 @@ import (
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/guard/pool"
 	"highlander/internal/base/safeerr"
+	"highlander/internal/hooks"
 	"highlander/internal/ops/alarm"
 	"highlander/internal/ops/rollout"
 	"highlander/metrics"
@@ -308,13 +309,13 @@ func (r *runner) statusObservers(ctx context.Context, cluster highlander.Cluster
 
 // refusalLimiter returns an observer that ends the run if a server answers reads but refuses writes.
 // A free id alone does not show that, since new leases may be paused. But a node that has asked for
-// a lease is a member as soon as it can write.
+// a lease is a member, and has renewed its session, as soon as it can write.
 func (r *runner) refusalLimiter(ctx context.Context, cluster highlander.Cluster) func(highlander.Status) {
 	since := time.Now()
 	return func(status highlander.Status) {
 		isWaiting := status.Known && status.State == highlander.Waiting && r.queued.Load()
 		switch {
-		case !isWaiting || !isUnlisted(ctx, cluster):
+		case !isWaiting || !isUnlisted(ctx, cluster) && hooks.CheckWrite(ctx, cluster) == nil:
 			since = time.Now()
 		case time.Since(since) >= r.answerLimit():
 			r.stop(&cli.ExitError{Code: cli.ExitFailure, Err: fmt.Errorf("--wait %v: the server has not accepted this node's writes within %v", r.cfg.Wait, r.answerLimit())})
