@@ -135,6 +135,8 @@ func (s *natsStore) readAll(ctx context.Context, c *connection, messages *consum
 type consumer struct {
 	messages *nats.Subscription
 	received uint64
+
+	stream, name string
 }
 
 // message is a message of the bucket.
@@ -151,7 +153,7 @@ func (s *natsStore) consume(ctx context.Context, c *connection) (*consumer, erro
 		return nil, err
 	}
 	created := &consumer{messages: messages}
-	if _, err := c.stream.CreatePushConsumer(ctx, jetstream.ConsumerConfig{
+	push, err := c.stream.CreatePushConsumer(ctx, jetstream.ConsumerConfig{
 		DeliverSubject: messages.Subject,
 		FilterSubject:  s.subject(">"),
 		DeliverPolicy:  jetstream.DeliverLastPerSubjectPolicy,
@@ -159,10 +161,12 @@ func (s *natsStore) consume(ctx context.Context, c *connection) (*consumer, erro
 		IdleHeartbeat:  heartbeatInterval,
 		MemoryStorage:  true,
 		Replicas:       1,
-	}); err != nil {
+	})
+	if err != nil {
 		created.stop()
 		return nil, err
 	}
+	created.stream, created.name = push.CachedInfo().Stream, push.CachedInfo().Name
 	return created, nil
 }
 
@@ -188,6 +192,11 @@ func (c *consumer) next(ctx context.Context) (*message, uint64, error) {
 	meta, err := m.Metadata()
 	if err != nil {
 		return nil, 0, err
+	}
+	// The server does not let a client forge the metadata. But a client can have a consumer of its own
+	// stream deliver to this inbox.
+	if meta.Stream != c.stream || meta.Consumer != c.name {
+		return nil, 0, fmt.Errorf("the consumer %q of the stream %q has sent a message to this node's inbox", meta.Consumer, meta.Stream)
 	}
 	if c.received++; meta.Sequence.Consumer != c.received {
 		return nil, 0, errLost

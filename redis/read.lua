@@ -1,7 +1,8 @@
 -- Returns the run id of the server, all fields of the hash, and 1 if the server accepts writes
 -- without a replica. If INFO is not allowed, the first is "" and the last is 0.
+-- If ARGV names fields, it returns only those, and does not call INFO.
 local run, writesAlone = '', false
-local server = redis.pcall('info', 'server')
+local server = #ARGV == 0 and redis.pcall('info', 'server')
 if type(server) == 'string' then
 	run = string.match(server, 'run_id:(%w+)') or ''
 
@@ -11,9 +12,14 @@ if type(server) == 'string' then
 	writesAlone = type(replication) == 'string' and not string.find(replication, 'min_slaves_good_slaves:')
 end
 
+local fields = #ARGV == 0 and redis.call('hgetall', KEYS[1]) or {}
+for i, field in ipairs(ARGV) do
+	fields[2 * i - 1], fields[2 * i] = field, redis.call('hget', KEYS[1], field) or ''
+end
+
 -- Sending a huge value could take longer than the client waits, and then no record could be read.
 -- The part that is sent is still so long that nodes report the record as damaged.
-local fields, maxLen = redis.call('hgetall', KEYS[1]), 128 * 1024
+local maxLen = 128 * 1024
 for i = 2, #fields, 2 do
 	if #fields[i] > maxLen then
 		fields[i] = string.sub(fields[i], 1, maxLen)

@@ -18,6 +18,7 @@ package redis
 
 import (
 	"context"
+	"crypto/rand"
 	_ "embed"
 	"errors"
 	"fmt"
@@ -116,7 +117,7 @@ func (s *redisStore) Swap(ctx context.Context, records ...store.Record) error {
 	if watched := to.endWatch != nil; watched && run == "" {
 		run, mayCallInfo = to.announcedRun, false // each refusal would be counted in ACL LOG
 	}
-	args := []any{s.channel, run, mayCallInfo, time.Now().UnixMicro()}
+	args := []any{s.channel, run, mayCallInfo, time.Now().UnixMicro(), rand.Text()}
 	for _, r := range records {
 		args = append(args, r.Key, r.Revision, r.Value)
 	}

@@ -216,7 +216,7 @@ func TestWithoutARunIDEachReconnectMayBeAFailOver(t *testing.T) {
 	must(t, s.Swap(t.Context(), store.Record{Key: "b", Value: "1"}))
 }
 
-// Earlier releases read all records again unless a message has exactly this form.
+// Earlier releases read all records again unless a message has two lines, and then pairs of a key and a record.
 func TestMessagesSuitEarlierReleases(t *testing.T) {
 	server := startServer(t, "--user", "limited", "on", ">secret", "~*", "&*", "+@all", "-info", "-time")
 	full, limited := openStore(t, url(server.addr(), "highlander")), openStore(t, "redis://limited:secret@"+server.addr())
@@ -236,7 +236,7 @@ func TestMessagesSuitEarlierReleases(t *testing.T) {
 		w.Next()
 		m, err := messages.ReceiveMessage(t.Context())
 		must(t, err)
-		if form := fmt.Sprintf(`^%s\n\d{13}\n%d\n[\d.]+ value$`, run, key); !regexp.MustCompile(form).MatchString(m.Payload) {
+		if form := fmt.Sprintf(`^%s\n\d{13}\n%d\n[\d.]+ value\n\.signature\n\w+$`, run, key); !regexp.MustCompile(form).MatchString(m.Payload) {
 			t.Errorf("the message is %q, want %s", m.Payload, form)
 		}
 	}

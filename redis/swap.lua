@@ -1,8 +1,9 @@
 -- All records are in one hash: KEY has "REVISION VALUE". Its field .n is the number of
--- the last message that was published, and .size the number of fields.
+-- the last message that was published, .size the number of fields, and .secret signs the messages.
 --
 -- ARGV is the channel; the run id that Watch has seen, or ""; "1" if INFO may be called; the
--- client's time in microseconds; then the key, the revision and the value of each record.
+-- client's time in microseconds; a secret, in case the hash has none; then the key, the revision
+-- and the value of each record.
 local hash, news = KEYS[1], {}
 local channel, run, mayCallInfo, microseconds = ARGV[1], ARGV[2], ARGV[3] == '1', ARGV[4]
 if mayCallInfo then
@@ -40,7 +41,7 @@ end
 
 -- The time keeps revisions unique when the server forgets writes and reuses their numbers.
 local revision = microseconds .. '.' .. n
-for i = 5, #ARGV, 3 do
+for i = 6, #ARGV, 3 do
 	local key, old, value = ARGV[i], ARGV[i + 1], ARGV[i + 2]
 	local stored = redis.call('hget', hash, key) or ''
 	local current = string.match(stored, '^([%d.]+) ') or ''
@@ -61,8 +62,13 @@ for i = 5, #ARGV, 3 do
 	end
 end
 if edited or #news > 0 then
-	redis.call('hset', hash, '.n', n, '.size', 0)
+	local secret = redis.call('hget', hash, '.secret') or ARGV[5]
+	redis.call('hset', hash, '.n', n, '.size', 0, '.secret', secret)
 	redis.call('hset', hash, '.size', redis.call('hlen', hash))
-	redis.call('publish', channel, run .. '\n' .. n .. '\n' .. table.concat(news, '\n'))
+
+	-- The second hash keeps a listener from extending a signed message.
+	local message = run .. '\n' .. n .. '\n' .. table.concat(news, '\n')
+	local signature = redis.sha1hex(secret .. redis.sha1hex(secret .. channel .. '\n' .. message))
+	redis.call('publish', channel, message .. '\n.signature\n' .. signature)
 end
 return redis.status_reply('OK')

@@ -8,7 +8,6 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -169,13 +168,15 @@ func (s *redisStore) markDisconnected() {
 type snapshot struct {
 	run      string // the server's run id, or ""
 	records  []store.Record
-	last     int64 // number of the last message; 0 if the hash has none
-	caughtUp bool  // a message from after the read has arrived
+	last     int64  // number of the last message; 0 if the hash has none
+	caughtUp bool   // a message from after the read has arrived
+	secret   string // with which messages are signed; "" if the hash has none
 
 	writesAlone bool // the server is known to accept writes without a replica
 }
 
-func (s *redisStore) read(ctx context.Context, client *pool) (now snapshot, err error) {
+// read reads the whole hash, or only the given fields.
+func (s *redisStore) read(ctx context.Context, client *pool, only ...any) (now snapshot, err error) {
 	if !client.isProgramClient() { // which has its own timeouts
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, client.timeout, errSilent)
@@ -183,7 +184,7 @@ func (s *redisStore) read(ctx context.Context, client *pool) (now snapshot, err 
 	}
 	var answer []any
 	if err := client.request(ctx, func(ctx context.Context) (err error) {
-		answer, err = readScript.Run(ctx, client, []string{s.hash}).Slice()
+		answer, err = readScript.Run(ctx, client, []string{s.hash}, only...).Slice()
 		return err
 	}); err != nil {
 		return now, err
@@ -197,9 +198,12 @@ func (s *redisStore) read(ctx context.Context, client *pool) (now snapshot, err 
 	for field := range slices.Chunk(fields, 2) {
 		key, _ := field[0].(string)
 		stored, _ := field[1].(string)
-		if key == ".n" {
+		switch r := parseRecord(key, stored); {
+		case key == ".n":
 			now.last, _ = strconv.ParseInt(stored, 10, 64) // swap.lua replaces what is no number
-		} else if r := parseRecord(key, stored); r.Revision != "" && key != ".size" {
+		case key == secretField:
+			now.secret = stored
+		case r.Revision != "" && key != ".size":
 			now.records = append(now.records, r)
 		}
 	}
@@ -222,43 +226,9 @@ func (s *redisStore) advance(ctx context.Context, client *pool, now *snapshot, m
 		return again.records, err
 	case m.number == now.last+1:
 		now.last, now.caughtUp = m.number, true
-		return m.records, nil
+		return s.believe(ctx, client, now, m)
 	case m.number <= now.last && !now.caughtUp:
 		return nil, nil
 	}
 	return nil, errMissed
-}
-
-// message is what swap.lua publishes.
-type message struct {
-	run     string // the server's run id, or "" if the writer does not know it
-	number  int64
-	records []store.Record
-}
-
-func parseMessage(payload string) (m message, err error) {
-	lines := strings.Split(payload, "\n")
-	if len(lines) < 4 || len(lines)%2 != 0 {
-		return m, errMissed
-	}
-	m.run = lines[0]
-	if m.number, err = strconv.ParseInt(lines[1], 10, 64); err != nil {
-		return m, errMissed
-	}
-	for r := range slices.Chunk(lines[2:], 2) {
-		m.records = append(m.records, parseRecord(r[0], r[1]))
-	}
-	return m, nil
-}
-
-// parseRecord returns a record as it is stored. A value that was written by hand has no
-// revision, and counts as deleted, also in swap.lua.
-func parseRecord(key, stored string) store.Record {
-	revision, value, _ := strings.Cut(stored, " ")
-	hasRevision := revision != "" && strings.Trim(revision, "0123456789.") == ""
-	isOneLine := value != "" && !strings.Contains(value, "\n")
-	if !hasRevision || !isOneLine {
-		return store.Record{Key: key}
-	}
-	return store.Record{Key: key, Revision: revision, Value: value}
 }
