@@ -14,8 +14,8 @@ import (
 // this project implement it.
 type MemberLister interface {
 	// Members returns the nodes that this node knows to be in the cluster, sorted by name. A
-	// cluster on a server lists a node only after that node has called Acquire, or has been asked
-	// by a readiness probe.
+	// cluster on a server lists a node only after that node has called Acquire, has failed an
+	// eligibility check, or has been asked by a readiness probe.
 	Members(ctx context.Context) ([]Member, error)
 }
 
@@ -65,7 +65,8 @@ type Mover interface {
 	// Move returns when the cluster has accepted the request, without waiting for the hand-over. It
 	// fails if the id has no holder, with an error that matches [ErrNotHeld], or if there is no
 	// node to hand the id over to. If the named node exists but does not wait for the id, an
-	// embedded cluster returns an error, while a cluster on a server gives the id to another node.
+	// embedded cluster returns an error. A cluster on a server does so if the node fails its
+	// eligibility check, and otherwise gives the id to another node.
 	Move(ctx context.Context, id, to string) error
 }
 
@@ -120,11 +121,12 @@ type Placer interface {
 // ids, including ids that no node holds now.
 type Inspector interface {
 	// Inspect returns the members of the cluster, and every id that was ever held and has not
-	// been forgotten.
+	// been forgotten. The clusters of this project also list the ids for which a member fails its
+	// eligibility check.
 	Inspect(ctx context.Context) (Report, error)
 
 	// Forget removes an id that has no holder from the results of Inspect. The error matches
-	// [ErrHeld] if the id has a holder, and [ErrUnknownID] if Inspect does not list the id. If the
+	// [ErrHeld] if the id has a holder, and [ErrUnknownID] if it was never held or is forgotten. If the
 	// id is used again, its fencing tokens continue to grow, and a scheduled job begins with its
 	// next tick and without its failures. A paused job stays paused.
 	//

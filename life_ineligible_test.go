@@ -3,6 +3,9 @@ package highlander_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -57,6 +60,8 @@ func missingVolume() *volume {
 	return v
 }
 
+var failingCheck = regexp.MustCompile(`the eligibility check fails on [^:]+: not mounted$`)
+
 func TestStatusGivesTheErrorOfTheCheckWhenNoNodeIsEligible(t *testing.T) {
 	for name, play := range map[string]func(fleet){
 		"a first deploy": func(f fleet) { f.start("a", missingVolume()) },
@@ -102,79 +107,104 @@ func TestStatusGivesTheErrorOfTheCheckWhenNoNodeIsEligible(t *testing.T) {
 				time.Sleep(alarm.ReportAfter - time.Second)
 				report := f.inspect()
 				p, _ := problems.Assess(report, time.Now()).ProblemOf("x")
-				if !strings.HasSuffix(p.Text(), "which failed its eligibility check: not mounted") || p.ForgetCommand() != "" {
+				if !failingCheck.MatchString(p.Text()) || p.Severity != problems.Error || p.ForgetCommand() != "" {
 					t.Errorf("status shows %q and advises %q for %+v", p.Text(), p.ForgetCommand(), report)
-				}
-
-				time.Sleep(time.Hour)
-				if before, now := report.IDs[0].History[0], f.inspect().IDs[0].History[0]; now != before {
-					t.Errorf("the nodes keep taking the lease: %+v follows %+v", now, before)
 				}
 			})
 		})
 	}
 }
 
-func TestRestartOfTheOnlyEligibleNodeLeavesNoRecord(t *testing.T) {
+func TestIneligibleNodeLeavesTheRecordAsItIs(t *testing.T) {
+	for name, child := range map[string]highlander.ChildSpec{
+		"a child that has finished": {Restart: highlander.Transient, Service: highlander.ServiceFunc(func(context.Context) error { return nil })},
+		"a child that has failed": {MaxRestarts: -1, Service: highlander.ServiceFunc(func(context.Context) error {
+			return hooks.OutputError{Err: errors.New("exit status 1"), Output: "no database"}
+		})},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onBothClusters(t, func(t *testing.T, open nodeOpener) {
+				f := fleet{t, open}
+				f.start("b", missingVolume())
+				child.ID = "x"
+				node := open("a")
+				_ = highlander.Wrap(node, child, highlander.WithReleaseWhenDone(), highlander.WithLogger(suite.Logger())).Serve(t.Context())
+				suite.Must(t, node.Close())
+				before := f.inspect().IDs
+
+				f.start("c", missingVolume())
+				if after := f.inspect().IDs; len(before[0].History) != 1 || !reflect.DeepEqual(after, before) {
+					t.Errorf("the status was %+v, and is %+v", before, after)
+				}
+			})
+		})
+	}
+}
+
+func TestMoveToAnIneligibleNodeIsRefusedUntilItsCheckPasses(t *testing.T) {
 	onBothClusters(t, func(t *testing.T, open nodeOpener) {
-		f := fleet{t, open}
-		stop := f.start("a", new(volume))
-		f.start("b", missingVolume())
+		f, v := fleet{t, open}, missingVolume()
+		f.start("a", new(volume))
+		f.start("b", new(volume))
+		f.start("c", v)
+		before := f.inspect()
+		members := slices.DeleteFunc(before.Members, func(m highlander.Member) bool { return m.Hint == "" })
+		target, operator := members[0].Node, open("operator").(highlander.Mover)
+
+		err := operator.Move(t.Context(), "x", target)
+		time.Sleep(time.Minute)
+		if holder := f.inspect().IDs[0].Holder; err == nil || holder != before.IDs[0].Holder {
+			t.Errorf("Move returns %v, and the holder is %+v", err, holder)
+		}
+
+		v.missing.Store(false)
+		time.Sleep(time.Minute)
+		suite.Must(t, operator.Move(t.Context(), "x", target))
+		time.Sleep(time.Minute)
+		if holder := f.inspect().IDs[0].Holder; holder.Node != target {
+			t.Errorf("the holder is %+v, want %s", holder, target)
+		}
+	})
+}
+
+func TestChangingErrorOfACheckIsPublishedOnceAMinute(t *testing.T) {
+	onBothClusters(t, func(t *testing.T, open nodeOpener) {
+		f, began := fleet{t, open}, time.Now()
+		check := func(context.Context) error {
+			return fmt.Errorf("failed at %v", time.Since(began).Truncate(time.Second))
+		}
+		stop := f.start("a", new(volume), highlander.WithEligibility(highlander.Eligibility{Check: check}))
+		time.Sleep(30 * time.Second)
+		if p, _ := problems.Assess(f.inspect(), time.Now()).ProblemOf("x"); !strings.HasSuffix(p.Text(), "failed at 1m0s") {
+			t.Errorf("after 90 s, status shows %q", p.Text())
+		}
+
 		stop()
-		time.Sleep(8 * time.Second)
-		f.start("a", new(volume))
-
-		if id := f.inspect().IDs[0]; id.Failure != nil || len(id.History) != 1 {
-			t.Errorf("the status is %+v", id)
+		if ids := f.inspect().IDs; len(ids) > 0 {
+			t.Errorf("an id that no node wants, and none has held, is listed: %+v", ids)
 		}
 	})
 }
 
-// A lookup from before the check would be out of date, and the node would queue behind the new holder.
-func TestNodeWithASlowFailingCheckIsNoStandby(t *testing.T) {
-	onBothClusters(t, func(t *testing.T, open nodeOpener) {
-		f := fleet{t, open}
-		checking, fail := make(chan struct{}, 100), make(chan struct{}, 1)
-		check := func(ctx context.Context) error {
-			checking <- struct{}{}
-			select {
-			case <-fail:
-			case <-ctx.Done():
-			}
-			return errors.New("not mounted")
-		}
-		fail <- struct{}{}
-		f.start("b", new(volume), highlander.WithEligibility(highlander.Eligibility{Check: check, Timeout: time.Hour}))
-		<-checking
-		<-checking // the second check has begun while the id had no holder
-		f.start("a", new(volume))
-
-		fail <- struct{}{}
-		time.Sleep(time.Second)
-		if holder := f.inspect().IDs[0].Holder; holder.Node == "" || holder.Next != "" {
-			t.Errorf("the holder is %+v, want one without a standby", holder)
-		}
-	})
-}
-
-func TestIneligibleNodeKeepsTheErrorOfANodeThatBacksOff(t *testing.T) {
+func TestStatusKeepsTheErrorOfANodeThatBacksOff(t *testing.T) {
 	onBothClusters(t, func(t *testing.T, open nodeOpener) {
 		f := fleet{t, open}
 		f.start("a", missingVolume(), highlander.WithEligibility(highlander.Eligibility{Check: func(context.Context) error { return nil }}), highlander.WithBackoff(time.Hour))
 		time.Sleep(2 * time.Hour)
 		f.start("b", missingVolume())
 
-		// The back-off has a jitter, so the first node may have tried again since.
-		id := f.inspect().IDs[0]
-		hasRecorded := slices.ContainsFunc(id.History, func(e highlander.LeaseEnd) bool { return e.Reason == highlander.ReasonIneligible })
-		if !hasRecorded || id.Failure.Error != "cannot read the spool" {
-			t.Errorf("the status is %+v, with the failure %+v", id, id.Failure)
+		// The back-off has a jitter, so the first node may be trying again.
+		report := f.inspect()
+		p, _ := problems.Assess(report, time.Now()).ProblemOf("x")
+		isVacant := report.IDs[0].State == highlander.IDVacant
+		if p.Kind != problems.CrashLoop || !strings.Contains(p.Text(), "cannot read the spool") || failingCheck.MatchString(p.Text()) != isVacant {
+			t.Errorf("status shows %q", p.Text())
 		}
 	})
 }
 
 // A node whose revision has failed stands aside. Its failure is what an operator needs to see.
-func TestNodeThatStandsAsideRecordsNothing(t *testing.T) {
+func TestNodeThatStandsAsidePublishesNoFailedCheck(t *testing.T) {
 	onBothClusters(t, func(t *testing.T, open nodeOpener) {
 		f := fleet{t, open}
 		stop := f.start("old", new(volume))
@@ -183,8 +213,8 @@ func TestNodeThatStandsAsideRecordsNothing(t *testing.T) {
 		stop()
 		time.Sleep(time.Minute)
 
-		if id := f.inspect().IDs[0]; id.Failure != nil || id.History[0].Reason != highlander.ReasonStopped {
-			t.Errorf("the status is %+v", id)
+		if p, _ := problems.Assess(f.inspect(), time.Now()).ProblemOf("x"); !strings.HasSuffix(p.Text(), "which was stopped") {
+			t.Errorf("status shows %q", p.Text())
 		}
 	})
 }

@@ -52,6 +52,8 @@ type Cluster struct {
 	name string
 	log  *slog.Logger
 
+	*nodeHint
+
 	ctx        context.Context // ends when Close begins
 	stop       context.CancelFunc
 	endStreams context.CancelFunc // closes all streams
@@ -155,6 +157,7 @@ func open(cfg Config) (opened *Cluster, err error) {
 	}
 	name := nodename.New(cfg.Name)
 	c := &Cluster{cfg: cfg, name: name, log: cfg.Logger.With("node", name), incompatible: incompatiblePeers{label: cfg.Label}}
+	c.nodeHint = hooks.NewNodeHint(c.publishHint)
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	streams, endStreams := context.WithCancel(context.Background())
 	c.endStreams = endStreams

@@ -12,6 +12,7 @@ import (
 
 	"highlander"
 	"highlander/internal/hooks"
+	"highlander/internal/placement"
 )
 
 var (
@@ -32,8 +33,13 @@ func (c *Cluster) Inspect(ctx context.Context) (highlander.Report, error) {
 
 // SetHint sets the [highlander.Member.Hint] of this node. It is exported for the highlander
 // command, and is not meant for other programs.
-func (c *Cluster) SetHint(hint hooks.Hint) {
-	c.agent.post(func() { c.agent.node.SetHint(hint.Text()) })
+func (c *Cluster) SetHint(hint hooks.Hint) { hooks.SetOwnHint(c.nodeHint, hint) }
+
+// nodeHint is an alias, so that the embedded field is not exported.
+type nodeHint = hooks.NodeHint
+
+func (c *Cluster) publishHint(text string) {
+	c.agent.post(func() { c.agent.node.SetHint(text) })
 }
 
 // Forget implements [highlander.Inspector]. The error matches [errors.ErrUnsupported] if the
@@ -92,8 +98,7 @@ func inspect(ask asker) (highlander.Report, error) {
 		}
 	}
 	report.IDs = slices.DeleteFunc(report.IDs, func(id highlander.IDStatus) bool { return hooks.IsHidden(id.ID) })
-	slices.SortFunc(report.IDs, func(a, b highlander.IDStatus) int { return cmp.Compare(a.ID, b.ID) })
-	return report, nil
+	return placement.WithWantedIDs(report), nil
 }
 
 func forget(id string, ask asker) error {

@@ -49,6 +49,8 @@ type Cluster struct {
 	reconnectWindow atomic.Int64  // leasing.Node.ReconnectWindow
 	asked           chan struct{} // has room for one: a question waits for the watch
 
+	*nodeHint
+
 	writeCheck
 	written chan struct{} // closed when the server has stored the first renewal of this node
 
@@ -110,7 +112,7 @@ func New(s Store, o Options) (*Cluster, error) {
 		leases:     map[leasing.ClaimID]*clusterLease{},
 		neighbours: neighbours{off: o.Clock != nil, mortal: !o.WithoutProof, waits: map[string]context.CancelFunc{}},
 	}
-	c.writeCheck = hooks.NewWriteCheck(c.checkWrite)
+	c.nodeHint, c.writeCheck = hooks.NewNodeHint(c.publishHint), hooks.NewWriteCheck(c.checkWrite)
 	if c.clock == nil {
 		c.clock = boottime.Now
 	}

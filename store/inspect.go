@@ -53,10 +53,15 @@ func (c *Cluster) Inspect(ctx context.Context) (highlander.Report, error) {
 // SetHint sets the [highlander.Member.Hint] of this node, and makes the node a member of the
 // cluster if it is not a member yet. It is exported for the highlander command, and is not meant
 // for other programs.
-func (c *Cluster) SetHint(hint hooks.Hint) {
+func (c *Cluster) SetHint(hint hooks.Hint) { hooks.SetOwnHint(c.nodeHint, hint) }
+
+// nodeHint is an alias, so that the embedded field is not exported.
+type nodeHint = hooks.NodeHint
+
+func (c *Cluster) publishHint(text string) {
 	c.post(c.ctx, func() {
 		c.createLifeFile()
-		c.node.SetHint(hint.Text())
+		c.node.SetHint(text)
 	})
 }
 

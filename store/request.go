@@ -16,8 +16,8 @@ import (
 const requestCheckInterval = 20 * time.Millisecond
 
 // Move asks the holder of an id to release it to the node named to, with or without the
-// part after "#", or to the heir if to is empty. If the node named to does not wait
-// for the id, another one gets it. Move returns when the request is stored. The error
+// part after "#", or to the heir if to is empty. It refuses a node that fails its eligibility
+// check. If the node named to does not wait for another reason, another node gets the id. Move returns when the request is stored. The error
 // matches highlander.ErrNotHeld if nobody has the id. Move fails while new leases are paused, and a
 // request that was stored before a pause waits for its end.
 //

@@ -26,11 +26,11 @@ previous holder becomes a standby. Move returns when the other node holds the id
 If the child takes more than 30s to stop, move exits with 1, but the hand-over
 still happens.
 
-The node that --to names must be a standby for the id. If it is not, for example
-because its --only-if check fails, an embedded cluster refuses the move. A cluster
-on a server refuses only if "highlander status" does not list the node, if the node
-has been silent for about half its TTL, or if its revision has to wait. Otherwise
-the child stops, one of the standbys starts it, and move exits with 1.`,
+The node that --to names must be a standby for the id. If it is not, an embedded
+cluster refuses the move. A cluster on a server refuses if "highlander status" does
+not list the node, or if the node has been silent for about half its TTL, fails its
+--only-if check, or has a revision that has to wait. Otherwise, as when the node runs
+another id, the child stops, one of the standbys starts it, and move exits with 1.`,
 		Example: `  highlander move mailer
   highlander move mailer --to work-2`,
 		Args: cobra.ExactArgs(1),

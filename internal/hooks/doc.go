@@ -5,6 +5,7 @@
 //     scheduled jobs, the names of crontabs, and commands.
 //   - A cluster to a singleton: the optional interfaces [JobLease] and [ServerLease], and what all
 //     clusters implement in the same way, such as [Ending] and [HiddenID].
+//   - A singleton to its cluster: [SetIneligible].
 //   - Singletons and supervisors to the command, ui and metrics: [Tree], [CheckWrite] and [WithAlarm].
 //   - A node to its store: [Role], and in return [SingleRight].
 //   - A simulation to packages gossip and store: [NewPort] and [CrowdSizer].

@@ -10,15 +10,16 @@ import (
 
 // Hinter is an optional interface of a cluster whose reports show a short text with each node.
 type Hinter interface {
-	// SetHint replaces the highlander.Member.Hint of this node. It does not wait for the cluster. A
-	// report may lack the hint, so an empty one must mean that nothing is known.
+	// SetHint replaces the highlander.Member.Hint of this node, except what [SetIneligible] has added. It
+	// does not wait for the cluster. A report may lack the hint, so an empty one must mean that nothing is
+	// known.
 	SetHint(Hint)
 }
 
 // Hint is what a node tells about itself.
 type Hint = lease.Hint
 
-// LoneHint is the hint of a node whose cluster cannot have another node.
+// LoneHint begins the hint of a node whose cluster cannot have another node.
 const LoneHint = "lone=1"
 
 // SharedHint lets several parts of a process add to the one hint of their node. Each hint is a URL query,
@@ -55,7 +56,10 @@ func (p hintPart) SetHint(hint Hint) {
 	defer s.mu.Unlock()
 	s.parts[p.position] = string(hint)
 	if s.node != nil {
-		parts := slices.DeleteFunc(slices.Clone(s.parts), func(part string) bool { return part == "" })
-		s.node.SetHint(Hint(strings.Join(parts, "&")))
+		s.node.SetHint(Hint(joinHints(s.parts...)))
 	}
+}
+
+func joinHints(parts ...string) string {
+	return strings.Join(slices.DeleteFunc(slices.Clone(parts), func(part string) bool { return part == "" }), "&")
 }

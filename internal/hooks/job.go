@@ -67,7 +67,7 @@ func (e IneligibleError) Error() string { return e.Err.Error() }
 func (e IneligibleError) Unwrap() error { return e.Err }
 
 // AsideError is the error of an eligibility check that leaves the id to other nodes by design. The
-// singleton does not log it as a failure.
+// singleton neither logs it as a failure, nor publishes it.
 type AsideError struct{ Err error }
 
 func (e AsideError) Error() string { return e.Err.Error() }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/hooks"
 )
 
 // Cluster is a set of nodes that decide at once, under one lock. Nodes that reach each other have one
@@ -59,6 +60,7 @@ func (c *Cluster) Node(name string) highlander.Cluster {
 		}
 	}
 	n := &node{cluster: c, base: name, name: fmt.Sprintf("%s#%d", name, starts), since: time.Now(), processStart: c.nextProcessStart()}
+	n.NodeHint = hooks.NewNodeHint(n.publishHint)
 	c.nodes = append(c.nodes, n)
 	c.nodesChanged()
 	return n

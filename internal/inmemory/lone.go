@@ -18,8 +18,11 @@ type loneNode struct{ *node }
 func NewLone(host string) highlander.Cluster {
 	c := New()
 	c.pkg, c.minToken = "memory", minLoneToken
-	c.nodes = []*node{{cluster: c, base: host, name: nodename.New(host), since: time.Now(), hint: hooks.LoneHint}}
-	return loneNode{c.nodes[0]}
+	n := &node{cluster: c, base: host, name: nodename.New(host), since: time.Now()}
+	n.NodeHint = hooks.NewNodeHint(n.publishHint)
+	n.SetHint(hooks.LoneHint)
+	c.nodes = []*node{n}
+	return loneNode{n}
 }
 
 // dropped is the highest token of the ids that the lone nodes of this process no longer remember. It

@@ -26,6 +26,8 @@ type node struct {
 	processStart time.Time
 	hint         string
 
+	*hooks.NodeHint // has its own lock, and sets hint
+
 	frozen  bool
 	crashed bool
 	closed  bool
@@ -162,10 +164,12 @@ func (n *node) Members(ctx context.Context) ([]highlander.Member, error) {
 }
 
 // SetHint implements [hooks.Hinter].
-func (n *node) SetHint(hint hooks.Hint) {
+func (n *node) SetHint(hint hooks.Hint) { hooks.SetOwnHint(n.NodeHint, hint) }
+
+func (n *node) publishHint(text string) {
 	n.cluster.mu.Lock()
 	defer n.cluster.mu.Unlock()
-	n.hint = hint.Text()
+	n.hint = text
 }
 
 // members returns this node and those that it reaches, sorted by name.

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
 	"highlander"
 	"highlander/internal/hooks"
+	"highlander/internal/placement"
 )
 
 // record is what one side of the network remembers of an id.
@@ -155,12 +155,12 @@ func (n *node) Inspect(ctx context.Context) (highlander.Report, error) {
 	}
 
 	report.Members = n.members()
-	for _, id := range slices.Sorted(maps.Keys(c.records)) {
+	for id := range c.records {
 		if status, listed := n.statusOf(id); listed && !hooks.IsHidden(id) {
 			report.IDs = append(report.IDs, status)
 		}
 	}
-	return report, nil
+	return placement.WithWantedIDs(report), nil
 }
 
 func (n *node) statusOf(id string) (status highlander.IDStatus, listed bool) {

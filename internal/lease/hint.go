@@ -8,7 +8,7 @@ import "highlander/internal/base/safeerr"
 // rarely, since on Kubernetes each value becomes a time series.
 type Hint string
 
-// maxHintLen leaves room for the rest of a session's record.
+// maxHintLen leaves room for the failed eligibility checks, and for the rest of a session's record.
 const maxHintLen = 512
 
 // Text returns the hint as one line that every cluster can store.

@@ -56,6 +56,7 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 	cluster := clusterStateOf(report)
 	a.copies = copiesIn(report)
 	revisions := revisionStatesIn(report)
+	checks := failedChecksIn(report.Members)
 	// The runs that queued jobs wait for are listed only on demand, because that decodes the checkpoints of all
 	// jobs again.
 	blockers := sync.OnceValue(func() blockingRuns { return blockingRunsIn(report.IDs) })
@@ -73,14 +74,15 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 		}
 
 		ofNodes := moreUrgent(a.copies.problemOf(*id), revisions.problemOf(*id, now))
-		if p := cluster.explain(*id, moreUrgent(problemOf(*id, now), ofNodes)); p.Kind != "" {
+		if p := cluster.explain(*id, checks.explain(*id, moreUrgent(problemOf(*id, now), ofNodes))); p.Kind != "" {
 			p.Subject, p.Count, p.Severity = id.ID, 1, p.Kind.severity()
 			origin := cronline.OriginOf(id.Checkpoint)
 			p.Source, p.crontab = origin.Source, origin.Crontab
 			p.isFailedReload = p.Kind == Stuck && a.isCrontab(*id)
 			_, isInNamedCrontab := crontabs[p.crontab]
 			isVacant := p.Kind == NoHolder && id.State != highlander.IDRunning // a page may hide a frozen holder
-			p.mayBeRetired = isVacant && !isInNamedCrontab && !cluster.isPaused(*id, p.Kind) && !isStillWanted(*id, report)
+			isStillWanted := checks.has(id.ID) || isLastHolderMissing(*id, report)
+			p.mayBeRetired = isVacant && !isInNamedCrontab && !cluster.isPaused(*id, p.Kind) && !isStillWanted
 			if isAboutQueue(p, *id) {
 				p = blockers().explain(p, *id)
 			}

@@ -28,7 +28,7 @@ func problemOf(id highlander.IDStatus, now time.Time) Problem {
 		return withError(Problem{Kind: Failed, Detail: "and is not restarted"}, ownFailure(id))
 	case id.State == highlander.IDFinished:
 		return Problem{}
-	case id.Holder.Node == "" && (!endedInFailure(id) || !inCrashLoop(id, now) || failedCheck(id) != nil):
+	case id.Holder.Node == "" && (!endedInFailure(id) || !inCrashLoop(id, now) || recordedCheck(id) != nil):
 		return noHolderProblem(id)
 	case id.Failure != nil && id.Failure.Stuck && id.Failure.Node == id.Holder.Node:
 		return withError(Problem{Kind: Stuck, Since: id.Failure.Time, Detail: "on " + Host(id.Holder.Node)}, id.Failure)
@@ -114,7 +114,7 @@ func noHolderProblem(id highlander.IDStatus) Problem {
 	if deaths := DeathsInRow(id); deaths >= hooks.CrashLoopFailures {
 		p.Detail += fmt.Sprintf(" (as did the %d holders before it)", deaths-1)
 	}
-	if f := failedCheck(id); f != nil {
+	if f := recordedCheck(id); f != nil {
 		return withError(p, f)
 	}
 	if f := ownFailure(id); f != nil && isFailure(last) {
@@ -127,16 +127,14 @@ func noHolderProblem(id highlander.IDStatus) Problem {
 // leftForIneligible returns the end of the last lease that ran the child, if only ineligible nodes have held the
 // id since. If the first of them ended its lease much later, it may have run the child itself.
 func leftForIneligible(id highlander.IDStatus) (_ highlander.LeaseEnd, found bool) {
-	i := slices.IndexFunc(id.History, func(end highlander.LeaseEnd) bool { return end.Reason != highlander.ReasonIneligible })
-	if i <= 0 || id.History[i].Node == "" {
-		return highlander.LeaseEnd{}, false
-	}
-	return id.History[i], id.History[i-1].Time.Sub(id.History[i].Time) < time.Minute
+	end, i := lastRun(id)
+	return end, i > 0 && end.Node != "" && id.History[i-1].Time.Sub(end.Time) < time.Minute
 }
 
-// failedCheck returns the id's failure if one of the last holders has recorded it as the error of its
-// eligibility check, and no eligible node has held the id since. Otherwise it returns nil.
-func failedCheck(id highlander.IDStatus) *highlander.Failure {
+// recordedCheck returns the id's failure if one of the last holders has recorded it as the error of its
+// eligibility check, and no eligible node has held the id since. Otherwise it returns nil. Only releases up to
+// 0.7 take a lease to record that error.
+func recordedCheck(id highlander.IDStatus) *highlander.Failure {
 	for _, end := range id.History {
 		if id.Failure == nil || end.Reason != highlander.ReasonIneligible {
 			break
@@ -148,20 +146,12 @@ func failedCheck(id highlander.IDStatus) *highlander.Failure {
 	return nil
 }
 
-// isStillWanted reports whether one of the last holders of an id would run the child if it could: that node is
-// either missing, or up and ineligible. The history is short, so a node is overlooked once several other
-// ineligible nodes have come and gone.
-func isStillWanted(id highlander.IDStatus, report highlander.Report) bool {
-	for _, end := range id.History {
-		isItsNode := func(m highlander.Member) bool { return m.Node == end.Node }
-		if end.Reason != highlander.ReasonIneligible {
-			return end.Reason == highlander.ReasonDied && slices.ContainsFunc(report.Missing, isItsNode)
-		}
-		if slices.ContainsFunc(report.Members, isItsNode) {
-			return true
-		}
-	}
-	return false
+// isLastHolderMissing reports whether the node that last ran the child has gone silent, and so may still want
+// to run it.
+func isLastHolderMissing(id highlander.IDStatus, report highlander.Report) bool {
+	end, _ := lastRun(id)
+	isItsNode := func(m highlander.Member) bool { return m.Node == end.Node }
+	return end.Reason == highlander.ReasonDied && slices.ContainsFunc(report.Missing, isItsNode)
 }
 
 // inCrashLoop reports whether the child keeps failing, on one node or on one after the other.
@@ -239,15 +229,21 @@ func deathLoop(deaths []highlander.LeaseEnd) Problem {
 	}
 }
 
-// endedInFailure reports whether the id was last released because its child failed. It skips holders that
-// failed their eligibility check, because they may never have run the child.
-func endedInFailure(id highlander.IDStatus) bool {
-	for _, end := range id.History {
+// lastRun returns the end of the last lease, and its position in the history, which is -1 if there is none. It
+// skips holders that failed their eligibility check, because they may never have run the child.
+func lastRun(id highlander.IDStatus) (_ highlander.LeaseEnd, position int) {
+	for i, end := range id.History {
 		if end.Reason != highlander.ReasonIneligible {
-			return isFailure(end)
+			return end, i
 		}
 	}
-	return false
+	return highlander.LeaseEnd{}, -1
+}
+
+// endedInFailure reports whether the id was last released because its child failed.
+func endedInFailure(id highlander.IDStatus) bool {
+	end, _ := lastRun(id)
+	return isFailure(end)
 }
 
 func isFailure(end highlander.LeaseEnd) bool {

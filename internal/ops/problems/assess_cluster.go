@@ -26,7 +26,7 @@ func clusterStateOf(report highlander.Report) clusterState {
 		pause:    report.Pause,
 		silent:   slices.DeleteFunc(slices.Concat(report.Members, report.Missing), isHeard),
 		anyHeard: slices.ContainsFunc(report.Members, isHeard),
-		isLone:   len(report.Members) == 1 && report.Members[0].Hint == hooks.LoneHint,
+		isLone:   len(report.Members) == 1 && strings.HasPrefix(report.Members[0].Hint, hooks.LoneHint),
 	}
 }
 

@@ -251,6 +251,30 @@ func TestIDWithoutAHolderMayBeForgotten(t *testing.T) {
 	expectLines(t, Assess(paused, night).Problems, Problem.ForgetCommand, "", "")
 }
 
+func TestVacantIDNamesTheNodesWhoseCheckFails(t *testing.T) {
+	fails := func(node, err string) highlander.Member {
+		return highlander.Member{Node: node, Hint: "ineligible=" + err + "%0Ax"}
+	}
+	silent := fails("d#1", "old")
+	silent.SilentSince = night
+	for want, test := range map[string]struct {
+		id      highlander.IDStatus
+		members []highlander.Member
+	}{
+		"no holder, the eligibility check fails on b, c: no disk":       {vacant("x"), []highlander.Member{fails("b#1", "no+disk"), fails("c#1", "no+disk"), silent}},
+		"no holder, the eligibility check fails on b, c; on b: no disk": {vacant("x"), []highlander.Member{fails("b#1", "no+disk"), fails("c#1", "no+mount")}},
+		"no holder since 2027-03-01 03:12:00 UTC, last on a, which was stopped; the eligibility check fails on b: no disk": {
+			vacant("x", ended(0, "a#1", "stopped")), []highlander.Member{fails("b#1", "no+disk")},
+		},
+		"no standby, no other node would take over": {running("x", "a#1", ""), []highlander.Member{fails("b#1", "no+disk")}},
+	} {
+		p, _ := Assess(highlander.Report{IDs: []highlander.IDStatus{test.id}, Members: test.members}, night).ProblemOf("x")
+		if p.Text() != want || p.ForgetCommand() != "" {
+			t.Errorf("got %q with the advice %q, want %q", p.Text(), p.ForgetCommand(), want)
+		}
+	}
+}
+
 func TestIDOfAMissingNodeIsNotToBeForgotten(t *testing.T) {
 	report := highlander.Report{
 		IDs:     []highlander.IDStatus{vacant("lost", ended(0, "a#1", "died")), vacant("dead", ended(0, "b#1", "died")), vacant("stopped", ended(0, "a#1", "stopped"))},

@@ -88,23 +88,6 @@ func TestWaitMayBeginWhenNewNodesFindTheirPredecessorsEnded(t *testing.T) {
 	}
 }
 
-func TestStatusMayAdviseToForgetOnlyIfEndedProcessesFillTheHistory(t *testing.T) {
-	t.Parallel()
-	visit := []Event{{After: 10 * second, Action: Join{"b", oldVersion}}, {After: 10 * second, Action: Leave{1}}}
-	j := Play(t, Story{
-		Cluster:  Cluster{Kind: InMemory},
-		Program:  ineligibleOnB,
-		Replicas: replicasOn("b"),
-		Events:   slices.Repeat(visit, historyLength),
-		Quiet:    10 * second,
-	})
-	expectVerdict(t, j, "status advises", false)
-
-	worker := &last(j.Snapshots).IDs[0]
-	worker.History = worker.History[:historyLength-1]
-	expectVerdict(t, j, "status advises", true)
-}
-
 func TestLowerPriorityMayFollowAnOutageOnlyIfABetterHeirHasDied(t *testing.T) {
 	t.Parallel()
 	for priorityOfHeir, isWrong := range map[int]bool{3: false, 1: true} {

@@ -235,14 +235,14 @@ var plantedFaults = []struct {
 		j.Story.Cluster.Kind = Notifying
 		last(j.Processes).ProbePassed = Never
 	}},
-	{"a failed check that status hides", 14, "no process is eligible", func(j *Journal, _, _ []*Run) {
-		plantIneligibility(j, highlander.ReasonIneligible)
+	{"a failed check that status hides", 14, "a process is ineligible, but status shows", func(j *Journal, _, _ []*Run) {
+		plantIneligibility(j)
 	}},
 	{"the advice to forget an id that is wanted", 14, "status advises", func(j *Journal, _, _ []*Run) {
-		plantIneligibility(j, highlander.ReasonStopped)
+		plantIneligibility(j)
 	}},
-	{"an ineligible process that keeps taking the lease", 14, "has taken the lease again", func(j *Journal, _, _ []*Run) {
-		plantIneligibility(j, highlander.ReasonIneligible, highlander.ReasonIneligible)
+	{"an ineligible process that takes the lease", 14, "but has taken the lease", func(j *Journal, _, _ []*Run) {
+		plantIneligibility(j, highlander.ReasonIneligible)
 	}},
 }
 

@@ -23,8 +23,7 @@ const (
 	trialTime       = 10 * time.Second
 	firstTrialPause = 5 * time.Second
 	trialRetryTime  = time.Minute
-	lookInterval    = time.Second     // of a node whose revision is on trial
-	minNoticedLease = 5 * time.Second // an ineligible node takes a shorter lease for another node's record
+	lookInterval    = time.Second // of a node whose revision is on trial
 
 	// docs/reference/ticks.md
 	maxReruns       = 3
@@ -43,7 +42,6 @@ const (
 
 	// docs/design/embedded-protocol.md
 	deadFolderTime = time.Minute // other folders list the folder of a dead node for this long
-	historyLength  = 5           // how many ends of leases an id's history keeps, in any kind of cluster
 
 	// docs/operate/troubleshooting.md
 	crashLoopFailures = 3

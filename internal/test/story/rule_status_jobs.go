@@ -22,7 +22,7 @@ func (c statusRule) checkJobStatus(job Job, s status) {
 	nextTick := job.tickAfter(min(r.To, s.at))
 	unacknowledged := max(nextTick, job.tickAfter(c.lastResetBefore(job.ID, s.at))) // a reset acknowledges missed ticks too
 	switch {
-	case hasEnded && r.isFailure() && c.isFinal(job, runs) && (!s.isError() && !mayBeCleared || !c.showsFailureOf(job, r, s)):
+	case hasEnded && r.isFailure() && c.isFinal(job, runs) && (!s.isError() && !mayBeCleared || !s.showsFailureOf(r)):
 		c.failf(job.ID, s.at, "its last run has failed, but status shows %q and %+v", s.problem.Text(), s.Failure)
 	case s.problem.Kind == problems.RunFailed && saved.Paused:
 		c.failf(job.ID, s.at, "it is paused, but status shows %q", s.problem.Text())
@@ -62,14 +62,9 @@ func (c statusRule) wasReset(id string, during Span) bool {
 	})
 }
 
-// showsFailureOf reports whether the last failure is that of a run. An ineligible node may have replaced
-// it by the error of its check, while the job had no holder.
-func (c statusRule) showsFailureOf(job Job, r *Run, s status) bool {
-	f := s.Failure
-	if f != nil && f.Error == errNoMount.Error() && f.Tick.IsZero() {
-		return job.checksEligibility() && f.Time.Sub(epoch) > r.To
-	}
-	return f != nil && f.Tick.Sub(epoch) == r.Tick
+// showsFailureOf reports whether the last failure is that of a run.
+func (s status) showsFailureOf(r *Run) bool {
+	return s.Failure != nil && s.Failure.Tick.Sub(epoch) == r.Tick
 }
 
 func (s status) showsFailedRuns() bool {

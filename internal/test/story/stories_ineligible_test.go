@@ -2,20 +2,20 @@ package story
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
-	"highlander"
 	"highlander/internal/ops/problems"
 )
 
 var ineligibleOnB = Program{Workers: []Worker{{Child: Child{ID: "worker", Ineligible: []Host{"b"}}}}}
 
-// mustEndWithARecord checks that the last lease was that of an ineligible replica, and ended a while ago.
-func mustEndWithARecord(t *testing.T, j *Journal) {
+// mustEndWithTheError checks that the worker has no holder at the end, and that status says why.
+func mustEndWithTheError(t *testing.T, j *Journal) {
 	t.Helper()
-	end := last(j.Snapshots).Status("worker").History[0]
-	if at := end.Time.Sub(epoch); end.Reason != highlander.ReasonIneligible || at > j.Quiet.To-10*second {
-		t.Errorf("the last lease has ended at %s as %q", clock(at), end.Reason)
+	end := last(j.Snapshots)
+	if p, _ := problems.Assess(end.Report, epoch.Add(end.At)).ProblemOf("worker"); p.Kind != problems.NoHolder || !strings.HasSuffix(p.Text(), errNoMount.Error()) {
+		t.Errorf("status shows %q", p.Text())
 	}
 }
 
@@ -26,22 +26,32 @@ func TestStatusGivesTheErrorOfTheCheckAfterTheLastEligibleReplicaHasLeft(t *test
 		Events:   []Event{{After: 20 * second, Action: Leave{0}}},
 		Quiet:    40 * second,
 	}
-	playOn(t, withEmbedded(), s, mustEndWithARecord)
+	playOn(t, withEmbedded(), s, mustEndWithTheError)
 }
 
-// With many replicas and a slow server, a replica sees the lease that another takes to record its error.
-func TestIneligibleReplicasDoNotTakeTheLeaseInTurn(t *testing.T) {
+func TestStatusGivesTheErrorOfACrowdThatWasNeverEligible(t *testing.T) {
 	s := Story{
 		Cluster:  Cluster{Latency: 150 * ms},
 		Program:  ineligibleOnB,
 		Replicas: slices.Repeat(replicasOn("b"), 16),
 		Quiet:    minute,
 	}
-	playOn(t, []Kind{Polling}, s, mustEndWithARecord)
+	playOn(t, []Kind{Polling}, s, mustEndWithTheError)
 }
 
-// The error of b's check is stored between the kill and the record of the interrupted run. The late tick
-// then succeeds before b's next round.
+func TestIneligibleReplicaDoesNotHideThatTheOnlyHolderKeepsDying(t *testing.T) {
+	program := ineligibleOnB
+	program.Messages = true
+	s := Story{
+		Program:  program,
+		Replicas: replicasOn("b", "a"),
+		Events:   slices.Repeat([]Event{{After: 5 * second, Action: Kill{Replica: 1, RestartAfter: 21 * second}}}, 4),
+		Quiet:    10 * minute,
+	}
+	playOn(t, []Kind{InMemory}, s, expectOneIncident("worker", problems.CrashLoop))
+}
+
+// The late tick succeeds before b's next round.
 func TestRunThatWasKilledOnTheOnlyEligibleReplicaIsReported(t *testing.T) {
 	job := Job{Child: Child{ID: "job", Ineligible: []Host{"b"}}, Every: 15 * second, Takes: second}
 	s := Story{

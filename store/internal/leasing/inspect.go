@@ -1,13 +1,12 @@
 package leasing
 
 import (
-	"cmp"
-	"slices"
 	"time"
 
 	"highlander"
 	"highlander/internal/connect/servererr"
 	"highlander/internal/hooks"
+	"highlander/internal/placement"
 )
 
 // firstLeaseTime is how long "highlander status" hides a newly created id that has not had a holder yet. The
@@ -124,8 +123,7 @@ func (i Inspection) Report() highlander.Report {
 	for _, id := range i.ids {
 		report.IDs = append(report.IDs, id.parse())
 	}
-	slices.SortFunc(report.IDs, func(a, b highlander.IDStatus) int { return cmp.Compare(a.ID, b.ID) })
-	return report
+	return placement.WithWantedIDs(report)
 }
 
 func (id inspectedID) parse() highlander.IDStatus {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/hooks"
 	"highlander/internal/placement"
 )
 
@@ -52,15 +53,36 @@ func (n *Node) RequestMove(name, target string) (Request, error) {
 		return Request{Token: id.Token}, fmt.Errorf("move %q: no other node waits for it", name)
 	}
 	if target != "" {
-		heir := n.sessions.latestOf(target, id.holder, n.liveness().isRenewing)
-		if heir == nil {
-			return Request{Token: id.Token}, fmt.Errorf("move %q: there is no other node %q, or it has stopped answering", name, target)
+		heir, err := n.targetOfMove(id, target)
+		if err != nil {
+			return Request{Token: id.Token}, fmt.Errorf("move %q: %w", name, err)
 		}
 		if heir != id.heir {
 			value.setHeir(heir.key, "", placement.Rank{})
 		}
 	}
 	return id.request(value)
+}
+
+// targetOfMove returns the latest session of the nodes with a name that may be able to take an id over.
+func (n *Node) targetOfMove(id *idState, name string) (*session, error) {
+	refusal := fmt.Errorf("there is no other node %q, or it has stopped answering", name)
+	target := n.sessions.latestOf(name, id.holder, func(s *session) bool {
+		if !n.liveness().isRenewing(s) {
+			return false
+		}
+		for _, check := range hooks.FailedChecksIn(s.Hint) {
+			if check.ID == id.name {
+				refusal = fmt.Errorf("the eligibility check fails on %s: %s", name, check.Error)
+				return false
+			}
+		}
+		return true
+	})
+	if target == nil {
+		return nil, refusal
+	}
+	return target, nil
 }
 
 // message is the latest message sent to the holder of an id. It is stored in the id's record, and dropped

@@ -302,13 +302,13 @@ func (t *sessionTable) hasEnded(node string) bool {
 }
 
 // latestOf finds the session to which an operator's move should hand an id, given the name of the target
-// node. It returns that node's newest live session that is being renewed, or nil if there is none.
+// node. It returns that node's newest live session for which accepts returns true, or nil if there is none.
 //
 // An id must not move to the node that already holds it. Skipping the holder's session is not enough, because
 // the holder's node can have a second session after an outage. So latestOf skips all sessions of that node.
-func (t *sessionTable) latestOf(name string, holder *session, isRenewing func(*session) bool) (latest *session) {
+func (t *sessionTable) latestOf(name string, holder *session, accepts func(*session) bool) (latest *session) {
 	for _, s := range t.byKey {
-		if s.Node == holder.Node || !s.isLive() || !isRenewing(s) || !nodename.Is(s.Node, name) {
+		if s.Node == holder.Node || !s.isLive() || !nodename.Is(s.Node, name) || !accepts(s) {
 			continue
 		}
 		if latest == nil || s.Since.After(latest.Since) {
