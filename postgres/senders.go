@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -17,10 +18,14 @@ import (
 // The second test alone would be simpler, but costs each node a query for each write. The first alone would lose
 // the write of a sender that has disconnected since, such as "highlander move".
 
-// writerMemory is how long a process ID counts as a writer's after the server has listed it as such. A node
+// writerMemory limits how long a process ID counts as a writer's after the server has listed it as such. A node
 // remembers it beyond the end of that backend, as its last notifications may still be on their way. It must not
 // do so for long, because the operating system reuses process IDs.
 const writerMemory = time.Minute
+
+// maxCheckDelay limits how long a resting node puts off the check of an unknown sender. The holder's renewals
+// wait as long, and must not look late.
+const maxCheckDelay = time.Second
 
 const (
 	// A login may have its rights only through SET ROLE. That is known only of this node's own login. With
@@ -50,15 +55,16 @@ type inbox struct {
 	seen  transactions // whose writes the read has seen
 
 	changes []change
-	writers map[uint32]time.Time // when the server last listed each process ID as a writer's
+	writers map[uint32]time.Time // until when each process ID counts as a writer's
 
 	// dueAt is zero unless the check of an unknown sender is put off. In a deploy, each new node would cost
-	// every node a query. So a resting node collects the sessions of other nodes for a moment.
+	// every node a query at the same moment. So a resting node waits for a random time, unless the change is its
+	// own, or may be an operator's request.
 	dueAt time.Time
 }
 
 func (in *inbox) isUnproven(c change) bool {
-	return c.sender != in.conn.raw.PgConn().PID() && time.Since(in.writers[c.sender]) > writerMemory
+	return c.sender != in.conn.raw.PgConn().PID() && time.Now().After(in.writers[c.sender])
 }
 
 // receive takes the notifications from the connection, and reports whether all changes may wait until dueAt.
@@ -71,10 +77,13 @@ func (in *inbox) receive(isResting bool) (mayWait bool) {
 		}
 		c := change{Record: r, sender: n.PID}
 		in.changes = append(in.changes, c)
-		if in.dueAt.IsZero() && in.isUnproven(c) {
-			in.dueAt = time.Now().Add(min(in.table.ttl/12, time.Second))
+		switch isUnproven := in.isUnproven(c); {
+		case n.PID == in.conn.raw.PgConn().PID(), isUnproven && !strings.HasPrefix(r.Key, store.SessionPrefix):
+			mayWait = false
+		case isUnproven && in.dueAt.IsZero():
+			limit := min(in.table.ttl/12, maxCheckDelay)
+			in.dueAt = time.Now().Add(limit/2 + rand.N(limit/2))
 		}
-		mayWait = mayWait && strings.HasPrefix(r.Key, store.SessionPrefix) && n.PID != in.conn.raw.PgConn().PID()
 	}
 	in.conn.raw.received = nil
 	return mayWait && time.Now().Before(in.dueAt)
@@ -120,9 +129,10 @@ func (in *inbox) listWriters(ctx context.Context) error {
 		return err
 	}
 	now := time.Now()
-	maps.DeleteFunc(in.writers, func(_ uint32, listedAt time.Time) bool { return now.Sub(listedAt) > writerMemory })
+	maps.DeleteFunc(in.writers, func(_ uint32, until time.Time) bool { return now.After(until) })
+	until := now.Add(writerMemory - rand.N(writerMemory/4)) // so that the nodes of a crowd do not ask together
 	for _, pid := range listed.PIDs {
-		in.writers[pid] = now
+		in.writers[pid] = until
 	}
 	return nil
 }
