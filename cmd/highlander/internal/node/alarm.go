@@ -192,6 +192,9 @@ func (a *Alarm) Close() {
 	a.stopWatching()
 	a.clusterWatch.Wait()
 	a.queue.Flush(a.timeout + async.FlushTime)
+	if len(a.slots) > 0 {
+		a.log.Info("waiting for what the command of a message has left running", "limit", a.timeout)
+	}
 	for range maxAlarmCommands {
 		select {
 		case a.slots <- struct{}{}:

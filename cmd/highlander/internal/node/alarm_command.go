@@ -26,8 +26,9 @@ func (a *Alarm) run(flag string, args, env []string) error {
 	result := make(chan error, 1)
 	report := func(err error) { first.Do(func() { result <- err }) }
 	go func() { // Close waits for its slot
-		defer func() { <-a.slots }()
-		report(a.runToEnd(flag, args, env, report))
+		err := a.runToEnd(flag, args, env, report)
+		<-a.slots
+		report(err)
 	}()
 	return <-result
 }
@@ -53,7 +54,7 @@ func (a *Alarm) runToEnd(flag string, args, env []string, exited func(error)) (e
 	defer cancel()
 	exit, err := check.runWith(ctx, env)
 	if hasForked && ctx.Err() != nil {
-		a.log.Warn("killed what the command of a message had left running", "flag", flag, "cause", context.Cause(ctx))
+		a.log.Warn("killed what the command of a message had left running", "flag", flag)
 	}
 	if err != nil {
 		return err
