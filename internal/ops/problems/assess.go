@@ -81,8 +81,8 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 			p.isFailedReload = p.Kind == Stuck && a.isCrontab(*id)
 			_, isInNamedCrontab := crontabs[p.crontab]
 			isVacant := p.Kind == NoHolder && id.State != highlander.IDRunning // a page may hide a frozen holder
-			isStillWanted := checks.has(id.ID) || isLastHolderMissing(*id, report)
-			p.mayBeRetired = isVacant && !isInNamedCrontab && !cluster.isPaused(*id, p.Kind) && !isStillWanted
+			isWanted := checks.has(id.ID) || isStillWanted(*id, report)
+			p.mayBeRetired = isVacant && !isInNamedCrontab && !cluster.isPaused(*id, p.Kind) && !isWanted
 			if isAboutQueue(p, *id) {
 				p = blockers().explain(p, *id)
 			}

@@ -146,12 +146,20 @@ func recordedCheck(id highlander.IDStatus) *highlander.Failure {
 	return nil
 }
 
-// isLastHolderMissing reports whether the node that last ran the child has gone silent, and so may still want
-// to run it.
-func isLastHolderMissing(id highlander.IDStatus, report highlander.Report) bool {
-	end, _ := lastRun(id)
-	isItsNode := func(m highlander.Member) bool { return m.Node == end.Node }
-	return end.Reason == highlander.ReasonDied && slices.ContainsFunc(report.Missing, isItsNode)
+// isStillWanted reports whether one of the last holders of an id would run the child if it could: that node is
+// either missing, or up and ineligible. The second case covers the releases up to 0.7, which publish no failed
+// check.
+func isStillWanted(id highlander.IDStatus, report highlander.Report) bool {
+	for _, end := range id.History {
+		isItsNode := func(m highlander.Member) bool { return m.Node == end.Node }
+		if end.Reason != highlander.ReasonIneligible {
+			return end.Reason == highlander.ReasonDied && slices.ContainsFunc(report.Missing, isItsNode)
+		}
+		if slices.ContainsFunc(report.Members, isItsNode) {
+			return true
+		}
+	}
+	return false
 }
 
 // inCrashLoop reports whether the child keeps failing, on one node or on one after the other.

@@ -38,24 +38,38 @@ func failedChecksIn(members []highlander.Member) failedChecks {
 
 func (c failedChecks) has(id string) bool { return len(c[id].nodes) > 0 }
 
-// explain adds the failed checks to the problem of an id that has no holder, because they are why those nodes
-// do not take over.
+func (f failingNodes) String() string {
+	if !f.errsMatch {
+		return fmt.Sprintf("the eligibility check fails on %s; on %s: %s", listHosts(f.nodes), Host(f.nodes[0]), f.err)
+	}
+	return fmt.Sprintf("the eligibility check fails on %s: %s", listHosts(f.nodes), f.err)
+}
+
+// WhyIneligible says on which responding members the eligibility check of an id fails, and with what error. It
+// returns "" if there is no such member.
+func WhyIneligible(members []highlander.Member, id string) string {
+	if checks := failedChecksIn(members); checks.has(id) {
+		return checks[id].String()
+	}
+	return ""
+}
+
+// explain adds the failed checks to the problem of an id that lacks a holder or a standby, because they are why
+// those nodes do not take over.
 func (c failedChecks) explain(id highlander.IDStatus, p Problem) Problem {
-	if !c.has(id.ID) || id.State != highlander.IDVacant || p.Kind == "" {
+	lacksNode := id.State == highlander.IDVacant && p.Kind != "" || p.Kind == NoStandby
+	if !lacksNode || !c.has(id.ID) {
 		return p
 	}
 
-	failing := c[id.ID]
-	text := fmt.Sprintf("the eligibility check fails on %s: %s", listHosts(failing.nodes), failing.err)
-	if !failing.errsMatch {
-		text = fmt.Sprintf("the eligibility check fails on %s; on %s: %s", listHosts(failing.nodes), Host(failing.nodes[0]), failing.err)
-	}
+	text := c[id.ID].String()
 	if p.cause != "" {
 		p.cause += "; " + text
 	}
 	if p.Detail != "" {
-		text = p.Detail + "; " + text
+		p.Detail += "; " + text
+	} else {
+		p.Detail = "as " + text
 	}
-	p.Detail = text
 	return p
 }

@@ -261,12 +261,18 @@ func TestVacantIDNamesTheNodesWhoseCheckFails(t *testing.T) {
 		id      highlander.IDStatus
 		members []highlander.Member
 	}{
-		"no holder, the eligibility check fails on b, c: no disk":       {vacant("x"), []highlander.Member{fails("b#1", "no+disk"), fails("c#1", "no+disk"), silent}},
-		"no holder, the eligibility check fails on b, c; on b: no disk": {vacant("x"), []highlander.Member{fails("b#1", "no+disk"), fails("c#1", "no+mount")}},
+		"no holder, as the eligibility check fails on b, c: no disk":       {vacant("x"), []highlander.Member{fails("b#1", "no+disk"), fails("c#1", "no+disk"), silent}},
+		"no holder, as the eligibility check fails on b, c; on b: no disk": {vacant("x"), []highlander.Member{fails("b#1", "no+disk"), fails("c#1", "no+mount")}},
 		"no holder since 2027-03-01 03:12:00 UTC, last on a, which was stopped; the eligibility check fails on b: no disk": {
 			vacant("x", ended(0, "a#1", "stopped")), []highlander.Member{fails("b#1", "no+disk")},
 		},
-		"no standby, no other node would take over": {running("x", "a#1", ""), []highlander.Member{fails("b#1", "no+disk")}},
+		"no standby, no other node would take over; the eligibility check fails on b: no disk": {
+			running("x", "a#1", ""), []highlander.Member{fails("b#1", "no+disk")},
+		},
+		"": {running("x", "a#1", "c#1"), []highlander.Member{fails("b#1", "no+disk")}},
+		"no holder since 2027-03-01 03:12:00 UTC, last on b, which failed its eligibility check": { // as release 0.7 records it
+			vacant("x", ended(0, "b#1", "ineligible")), []highlander.Member{{Node: "b#1"}},
+		},
 	} {
 		p, _ := Assess(highlander.Report{IDs: []highlander.IDStatus{test.id}, Members: test.members}, night).ProblemOf("x")
 		if p.Text() != want || p.ForgetCommand() != "" {

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"encoding/json"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -194,8 +195,21 @@ func TestOnlyIfKeepsAHostOutUntilItsVolumeIsMounted(t *testing.T) {
 		"--only-if", `echo "$HIGHLANDER_ID lacks its volume"; test -x `+app, "--only-if-interval", "50ms", "--", app)
 	unmounted.stderr.next("hello lacks its volume")
 
+	const why = "the check exited with code 1: hello lacks its volume"
+	mustRefuse := func(args ...string) {
+		t.Helper()
+		if code, _, stderr := execute(t, append(args, "--cluster", first)...); code != 1 || !strings.Contains(stderr, why) {
+			t.Errorf("%q exits with %d: %s", args, code, stderr)
+		}
+	}
+	awaitOutput(t, []string{"status", "--cluster", first}, 0, "hello: no holder, as the eligibility check fails on", why)
+	mustRefuse("forget", "hello")
+	var status struct{ Members []struct{ Node string } }
+	must(t, json.Unmarshal([]byte(awaitOutput(t, []string{"status", "--json", "--cluster", first}, 0)), &status))
+
 	other := startNode(t, second, forever)
 	other.stdout.next("runs on")
+	mustRefuse("move", "hello", "--to", status.Members[0].Node)
 	other.signal(syscall.SIGTERM)
 	other.exits(7)
 	if unmounted.stderr.count("lease acquired") > 0 {

@@ -3,6 +3,7 @@ package target
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"highlander/internal/base/nodename"
 	"highlander/internal/base/retry"
 	"highlander/internal/crontab/cronline"
+	"highlander/internal/ops/problems"
 	"highlander/internal/ops/rollout"
 )
 
@@ -41,7 +43,7 @@ func (c *Cluster) MoveAway(ctx context.Context, id, to string) (string, error) {
 	if to != "" && nodename.Is(before.Node, to) {
 		return before.Node, nil
 	}
-	if err := checkRevision(report, id, to); err != nil {
+	if err := checkTarget(report, id, to); err != nil {
 		return "", err
 	}
 	if err := c.Move(ctx, id, to); err != nil {
@@ -52,13 +54,17 @@ func (c *Cluster) MoveAway(ctx context.Context, id, to string) (string, error) {
 	return m.await(ctx, c.Inspect)
 }
 
-// checkRevision refuses a move if the nodes that are named to stand aside because of their revision.
-func checkRevision(report highlander.Report, id, to string) (refusal error) {
+// checkTarget refuses a move if the nodes that are named to are ineligible, or stand aside because of their
+// revision.
+func checkTarget(report highlander.Report, id, to string) (refusal error) {
 	for _, m := range report.Members {
 		if to == "" || !nodename.Is(m.Node, to) || !m.SilentSince.IsZero() {
 			continue
 		}
 		why := rollout.WhyAside(report, id, m, time.Now())
+		if text := problems.WhyIneligible([]highlander.Member{m}, id); text != "" {
+			why = errors.New(text)
+		}
 		if why == nil {
 			return nil
 		}
@@ -148,6 +154,9 @@ func (c *Cluster) Forget(ctx context.Context, id string) error {
 	}
 	if status.Holder.Node != "" {
 		return fmt.Errorf("%q is held by %s; stop it on all nodes first", id, status.Holder.Node)
+	}
+	if why := problems.WhyIneligible(report.Members, id); why != "" { // the id would stay listed
+		return fmt.Errorf("%q is still wanted, so stop it on all nodes first; %s", id, why)
 	}
 
 	for _, job := range report.IDs { // no holder is left to retire the jobs of a crontab

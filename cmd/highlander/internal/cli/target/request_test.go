@@ -56,7 +56,7 @@ func TestMoveRefusesANodeThatStandsAsideForItsRevision(t *testing.T) {
 		highlander.Member{Node: "e#1"},
 	)
 	for to, want := range map[string]string{"": "<nil>", "b": "<nil>", "c": "v2 has failed", "d": "has to pass on c first", "e": "<nil>"} {
-		if got := fmt.Sprint(checkRevision(report, "api", to)); !strings.Contains(got, want) {
+		if got := fmt.Sprint(checkTarget(report, "api", to)); !strings.Contains(got, want) {
 			t.Errorf("--to %q: got %q, want %q", to, got, want)
 		}
 	}
