@@ -144,10 +144,10 @@ func (n *Node) serveRequests() {
 	if n.queue.isEmpty() || !n.hasCompleteList() {
 		return
 	}
-	// While this node is below its quorum, a Load could miss a save made on the other side of a netsplit.
-	// Until all followers have uploaded their checkpoints, a Load could miss a save that only a follower
-	// stores. In both cases, leave the requests queued.
-	if !n.quorum.isReached() || slices.ContainsFunc(n.members.peers, (*peer).owesUpload) {
+	// While this node is below its quorum, a Load could miss a save made on the other side of a netsplit. While it
+	// may have a rival, it cannot confirm a Save. Until all followers have uploaded their checkpoints, a Load
+	// could miss a save that only a follower stores. In these cases, leave the requests queued.
+	if !n.quorum.isReached() || n.mayHaveRival() || slices.ContainsFunc(n.members.peers, (*peer).owesUpload) {
 		return
 	}
 
@@ -229,10 +229,12 @@ func (n *Node) noteStored(number uint64, p *peer) {
 	}
 }
 
-// confirmIfStored reports whether enough nodes have stored a save. If so, it also confirms the save to the
-// holder.
+// confirmIfStored confirms a save to the holder if enough nodes have stored it, and reports whether it did so.
+//
+// A quorum of copies is not enough while another coordinator may have a quorum too. That coordinator counts answers
+// that are seconds old, so it can serve a Load without hearing from any of the copies (rule Sole coordinator).
 func (n *Node) confirmIfStored(save *unconfirmedSave) bool {
-	if !n.quorum.areEnoughCopies(save.storedBy, &n.members) {
+	if n.mayHaveRival() || !n.quorum.areEnoughCopies(save.storedBy, &n.members) {
 		return false
 	}
 	n.confirmations.remove(save)

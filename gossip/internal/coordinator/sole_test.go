@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/hooks"
 )
 
 // moveTo cuts a node off from all hosts but one.
@@ -632,5 +633,49 @@ func TestEndedSiblingHasNotAnsweredAShunnedNode(t *testing.T) {
 	out.noteSiblingLost(newPeer(Peer{Name: "sibling"}, 0), 30*sec, []*peer{shunned})
 	if got, want := out.lastAnswer(shunned, 30*sec), 10*sec+PeerTimeout; got != want {
 		t.Errorf("its last answer counts from %v, want %v", got, want)
+	}
+}
+
+// confirmations returns the times at which p's saves are confirmed from now on.
+func (s *netsplit) confirmations(p *process) *[]time.Duration {
+	times := new([]time.Duration)
+	s.onReady = func(q *process, r Ready) {
+		if q == p && slices.ContainsFunc(r.Results, func(result Result) bool { return result.Err == nil }) {
+			*times = append(*times, s.now)
+		}
+	}
+	return times
+}
+
+// The old coordinator would serve a load without the save, if it learned that the holder has ended.
+func TestNewCoordinatorConfirmsNoSaveWhileTheOldOneHasItsQuorum(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	old, holder := s.nodes[0], s.wantAll(2)
+	confirmedAt := s.confirmations(holder)
+	s.cutOffAtOnce(0)
+	holder.input(func() { holder.node.Save(holder.wants["id"].number, hooks.MainSlot, []byte("1")) })
+	s.until("another sole coordinator", s.nodes[1].node.outsiders.isSole)
+	if lapseAt := old.node.LeasesLapseAt(); len(*confirmedAt) > 0 || s.now < lapseAt {
+		t.Errorf("the save was confirmed at %v, and the old coordinator had its quorum until %v", *confirmedAt, lapseAt)
+	}
+	if s.pass(10 * ms); len(*confirmedAt) == 0 {
+		t.Error("the sole coordinator has not confirmed the save at once")
+	}
+}
+
+// The save began before the coordinator lost its quorum. The other side grants the id when that lease has expired.
+func TestCoordinatorThatRegainsItsQuorumConfirmsNoOpenSaveBesideAnother(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	s.stopWithin, s.stopsIn = 20*sec, time.Hour
+	holder, other := s.wantAll(0), s.nodes[1]
+	confirmedAt := s.confirmations(holder)
+	s.cutOff([]int{0})
+	holder.input(func() { holder.node.Save(holder.wants["id"].number, hooks.MainSlot, []byte("1")) })
+	s.until("another sole coordinator", other.node.outsiders.isSole)
+	s.moveTo(2, 0)
+	s.nodes[2].join(holder)
+	s.until("the confirmation", func() bool { return len(*confirmedAt) > 0 })
+	if lapseAt := other.node.LeasesLapseAt(); s.now < lapseAt {
+		t.Errorf("the save was confirmed at %v, and the other coordinator had its quorum until %v", s.now, lapseAt)
 	}
 }
