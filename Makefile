@@ -196,16 +196,17 @@ soak-properties:
 
 # Each simulation has two parts. soak-safety-* runs only the tests that draw seeds, and ignores the rules
 # about waits, status and messages. soak-waits-* runs all tests with all rules, and labels each violation.
+# soak-safety-* runs in the package's directory, so that go test shows the counts of the excuses.
 # soak-stories, soak-leasing and soak-coordinator run both parts.
 .PHONY: $(addprefix soak-,$(SIMULATIONS))
 $(addprefix soak-,$(SIMULATIONS)): soak-%: soak-safety-% soak-waits-%
 SAFETY = HIGHLANDER_TEST_SAFETY_ONLY=1 $(TEST)
 soak-safety-leasing:
-	$(SAFETY) ./store/internal/leasing -run WhateverHappens
+	cd store/internal/leasing && $(SAFETY) -run WhateverHappens
 soak-safety-coordinator:
-	$(SAFETY) ./gossip/internal/coordinator -run '^TestSimulation|^TestPlacementComesToRest'
+	cd gossip/internal/coordinator && $(SAFETY) -run '^TestSimulation|^TestPlacementComesToRest'
 soak-safety-stories:
-	$(SAFETY) ./internal/test/story -run ^TestDrawn
+	cd internal/test/story && $(SAFETY) -run ^TestDrawn
 soak-waits-leasing:
 	$(TEST) ./store/internal/leasing
 soak-waits-coordinator:
