@@ -20,6 +20,7 @@ var (
 	simSeed      = flag.Uint64("seed", 0, "simulate this seed only, and tell what happens")
 	simFirstSeed = flag.Uint64("first-seed", suite.FirstSeed(), "the first seed of each profile")
 	simProfile   = flag.String("profile", "", "simulate this profile only")
+	simAim       = flag.Uint64("aim", 2, "aim the faults of the seeds that are multiples of this number, or of none if it is 0")
 )
 
 // The invariants that each simulated cluster (a world) is checked against. A Safety rule must never be
@@ -45,29 +46,32 @@ var (
 
 // profiles names the combinations of faults that the simulation injects.
 var profiles = map[string]faults{
-	"calm":        {},
-	"crash":       {crash: 3 * worldTTL},
-	"guard":       {crash: 3 * worldTTL, guard: true, lost: .1, late: .03},
-	"proof":       {crash: 3 * worldTTL, proof: true, lost: .1, late: .03},
-	"net":         {lost: .1, late: .03, cut: 5 * worldTTL, hang: 5 * worldTTL, renew: 5 * worldTTL},
-	"freeze":      {freeze: 3 * worldTTL, crash: 10 * worldTTL, lost: .02, late: .01},
-	"mix":         {lost: .1, late: .03, cut: 5 * worldTTL, hang: 5 * worldTTL, renew: 5 * worldTTL, crash: 5 * worldTTL, freeze: 5 * worldTTL},
-	"late":        {hand: worldTTL / 2, late: .2, lost: .01, cut: 5 * worldTTL},
-	"hand":        {hand: worldTTL, renew: 3 * worldTTL, crash: 5 * worldTTL},
-	"forget":      {forget: 2 * worldTTL, crash: 5 * worldTTL},
-	"restore":     {restore: 2 * worldTTL, crash: 5 * worldTTL},
-	"poll":        {poll: time.Second, lost: .1, late: .03, cut: 5 * worldTTL, hang: 5 * worldTTL, crash: 5 * worldTTL, freeze: 5 * worldTTL, guard: true},
-	"poll-hand":   {poll: 250 * time.Millisecond, hand: worldTTL, renew: 3 * worldTTL, crash: 5 * worldTTL},
-	"poll-forget": {poll: 250 * time.Millisecond, forget: 2 * worldTTL, crash: 5 * worldTTL},
-	"slow":        {commit: 400 * time.Millisecond, poll: 250 * time.Millisecond, lost: .02, cut: 10 * worldTTL, crash: 5 * worldTTL},
-	"placed":      {placed: true, lost: .1, late: .03, cut: 5 * worldTTL, hang: 5 * worldTTL, crash: 5 * worldTTL, freeze: 5 * worldTTL},
-	"saves":       {saves: true, poll: 250 * time.Millisecond, lost: .1, late: .05, cut: 5 * worldTTL, hang: 5 * worldTTL, crash: 5 * worldTTL, freeze: 3 * worldTTL},
-	"wipe":        {saves: true, wipe: 5 * worldTTL, poll: time.Second, crash: 10 * worldTTL},
-	"restart":     {restart: 2 * worldTTL, saves: true},
-	"restart-mix": {restart: 3 * worldTTL, poll: 250 * time.Millisecond, lost: .05, late: .02, cut: 10 * worldTTL, crash: 5 * worldTTL, freeze: 10 * worldTTL},
-	"ride":        {restart: 2 * worldTTL, rideOut: 4 * worldTTL, saves: true},
-	"ride-crash":  {restart: 3 * worldTTL, rideOut: 4 * worldTTL, crash: 5 * worldTTL, guard: true},
-	"ride-cut":    {restart: 5 * worldTTL, rideOut: 4 * worldTTL, saves: true, cut: 4 * worldTTL, freeze: 10 * worldTTL},
+	"calm":          {},
+	"crash":         {crash: 3 * worldTTL},
+	"guard":         {crash: 3 * worldTTL, guard: true, lost: .1, late: .03},
+	"proof":         {crash: 3 * worldTTL, proof: true, lost: .1, late: .03},
+	"net":           {lost: .1, late: .03, cut: 5 * worldTTL, hang: 5 * worldTTL, renew: 5 * worldTTL},
+	"freeze":        {freeze: 3 * worldTTL, crash: 10 * worldTTL, lost: .02, late: .01},
+	"mix":           {lost: .1, late: .03, cut: 5 * worldTTL, hang: 5 * worldTTL, renew: 5 * worldTTL, crash: 5 * worldTTL, freeze: 5 * worldTTL},
+	"late":          {hand: worldTTL / 2, late: .2, lost: .01, cut: 5 * worldTTL},
+	"hand":          {hand: worldTTL, renew: 3 * worldTTL, crash: 5 * worldTTL},
+	"forget":        {forget: 2 * worldTTL, hang: 5 * worldTTL, crash: 5 * worldTTL},
+	"restore":       {restore: 2 * worldTTL, hang: 5 * worldTTL, crash: 5 * worldTTL},
+	"poll":          {poll: time.Second, lost: .1, late: .03, cut: 5 * worldTTL, hang: 5 * worldTTL, crash: 5 * worldTTL, freeze: 5 * worldTTL, guard: true},
+	"poll-hand":     {poll: 250 * time.Millisecond, hand: worldTTL, renew: 3 * worldTTL, crash: 5 * worldTTL},
+	"poll-forget":   {poll: 250 * time.Millisecond, forget: 2 * worldTTL, crash: 5 * worldTTL},
+	"slow":          {commit: 400 * time.Millisecond, poll: 250 * time.Millisecond, lost: .02, cut: 10 * worldTTL, crash: 5 * worldTTL},
+	"placed":        {placed: true, lost: .1, late: .03, cut: 5 * worldTTL, hang: 5 * worldTTL, crash: 5 * worldTTL, freeze: 5 * worldTTL},
+	"saves":         {saves: true, poll: 250 * time.Millisecond, lost: .1, late: .05, cut: 5 * worldTTL, hang: 5 * worldTTL, crash: 5 * worldTTL, freeze: 3 * worldTTL},
+	"saves-forget":  {saves: true, forget: 2 * worldTTL, hang: 5 * worldTTL, late: .01, crash: 5 * worldTTL},
+	"saves-restore": {saves: true, restore: 2 * worldTTL, hang: 5 * worldTTL, crash: 5 * worldTTL},
+	"saves-hand":    {saves: true, hand: worldTTL, hang: 5 * worldTTL, crash: 5 * worldTTL},
+	"wipe":          {saves: true, wipe: 5 * worldTTL, poll: time.Second, crash: 10 * worldTTL},
+	"restart":       {restart: 2 * worldTTL, saves: true},
+	"restart-mix":   {restart: 3 * worldTTL, poll: 250 * time.Millisecond, lost: .05, late: .02, cut: 10 * worldTTL, crash: 5 * worldTTL, freeze: 10 * worldTTL},
+	"ride":          {restart: 2 * worldTTL, rideOut: 4 * worldTTL, saves: true},
+	"ride-crash":    {restart: 3 * worldTTL, rideOut: 4 * worldTTL, crash: 5 * worldTTL, guard: true},
+	"ride-cut":      {restart: 5 * worldTTL, rideOut: 4 * worldTTL, saves: true, cut: 4 * worldTTL, freeze: 10 * worldTTL},
 	"wild": {lost: .1, late: .03, cut: 5 * worldTTL, hang: 5 * worldTTL, renew: 5 * worldTTL, crash: 5 * worldTTL, freeze: 5 * worldTTL,
 		hand: 2 * worldTTL, forget: 4 * worldTTL},
 }
@@ -78,11 +82,11 @@ const crowdPrefix = "crowd-"
 // simulate runs the world of a seed to its end, and returns it.
 func simulate(profile string, seed uint64, tell func(string)) *world {
 	name, isCrowd := strings.CutPrefix(profile, crowdPrefix)
-	f, nodes, ids := profiles[name], 2+int(seed%6), 1+int(seed/6%5)
+	f, nodes, ids := profiles[name], 2+int(seed/2%6), 1+int(seed/12%5)
 	if isCrowd { // some of these clusters are only just a crowd, so crashes end the rest
-		nodes, ids, f.crowd = 4+int(seed%7), 1+int(seed/7%2), 1+int(seed/14%4)
+		nodes, ids, f.crowd = 4+int(seed%7), 1+int(seed/14%2), 1+int(seed/28%4)
 	}
-	w := newWorld(seed, f, nodes, ids, 8*worldTTL)
+	w := newWorld(seed, f, nodes, ids, 8*worldTTL, *simAim > 0 && seed%*simAim == 0)
 	w.tell = tell
 	w.runToEnd()
 	w.trace.finish(fmt.Sprint(profile, "/", seed))
@@ -141,7 +145,7 @@ func TestOneHolderWhateverHappens(t *testing.T) {
 func simulateMany(t *testing.T, profile string, seeds uint64) {
 	var mu sync.Mutex
 	var recovery []time.Duration
-	var leases, hidden, saves, moves, rides, rests int
+	var leases, saves, moves, rides, rests int
 	var workers sync.WaitGroup
 	each := uint64(runtime.GOMAXPROCS(0))
 	for first := range each {
@@ -152,7 +156,7 @@ func simulateMany(t *testing.T, profile string, seeds uint64) {
 				mu.Lock()
 				report(t, w, profile, seed)
 				recovery = append(recovery, w.recovery)
-				leases, hidden = leases+w.leases, hidden+w.hidden
+				leases += w.leases
 				saves += w.checkpoints.confirmedSaves
 				moves += w.moves
 				rides += w.rides
@@ -163,8 +167,7 @@ func simulateMany(t *testing.T, profile string, seeds uint64) {
 	}
 	workers.Wait()
 	slices.Sort(recovery)
-	t.Logf("%d seeds, %d leases; recovery: median %v, longest %v; %d times nobody could know of the first holder",
-		seeds, leases, recovery[len(recovery)/2], recovery[len(recovery)-1], hidden)
+	t.Logf("%d seeds, %d leases; recovery: median %v, longest %v", seeds, leases, recovery[len(recovery)/2], recovery[len(recovery)-1])
 	name, isCrowd := strings.CutPrefix(profile, crowdPrefix)
 	if isCrowd && rests == 0 { // other clusters may rest too, while the sessions of crashed nodes count
 		t.Errorf("nodes have rested in %d steps", rests)
@@ -182,19 +185,19 @@ func simulateMany(t *testing.T, profile string, seeds uint64) {
 
 func report(t testing.TB, w *world, profile string, seed uint64) {
 	t.Helper()
-	replay := fmt.Sprintf("go test ./store/internal/leasing -v -run WhateverHappens -profile %s -seed %d", profile, seed)
+	replay := fmt.Sprintf("go test ./store/internal/leasing -v -run WhateverHappens -profile %s -aim %d -seed %d", profile, *simAim, seed)
 	suite.Report(t, replay, w.broken...)
 }
 
 func TestPartsOfTheSoakCheckFailForTheirRules(t *testing.T) {
 	t.Run("a token that falls", func(t *testing.T) {
-		w := newWorld(1, faults{}, 3, 1, 8*worldTTL)
+		w := newWorld(1, faults{}, 3, 1, 8*worldTTL, false)
 		w.top["1"] = math.MaxUint64
 		w.runToEnd()
 		suite.ExpectParts(t, suite.Safety, func(t testing.TB) { report(t, w, "calm", 1) })
 	})
 	t.Run("an id that nobody runs", func(t *testing.T) {
-		w := newWorld(1, faults{}, 0, 1, worldTTL)
+		w := newWorld(1, faults{}, 0, 1, worldTTL, false)
 		w.runToEnd()
 		suite.ExpectParts(t, suite.Waits, func(t testing.TB) { report(t, w, "calm", 1) })
 	})

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"highlander/internal/test/suite"
 )
 
 // To show that a refactoring changes no behaviour, run this before and after it, and compare the files:
@@ -30,6 +32,7 @@ var traceLines struct {
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(1000) // the heap is small, so collecting it would take much of the time
 	m.Run()
+	suite.PrintExcuses()
 	if *traceFile == "" {
 		return
 	}

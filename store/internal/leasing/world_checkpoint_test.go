@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"highlander/internal/hooks"
+	"highlander/internal/test/suite"
 )
 
 // checkpointChecker checks that a Load returns the last confirmed Save or a later one, and that no Save is
@@ -19,12 +20,20 @@ type checkpointChecker struct {
 	confirmed      map[slotOfID]save // the last confirmed save
 	loaded         map[slotOfID]save // the token of the latest holder that has loaded, and the number that it got
 	calls          map[call]checkpointCall
+	stored         map[string]save        // by key, the newest save that the server has had
+	lost           map[slotOfID]lostSaves // the last saves that a holder has replaced, with an excuse
+	superseded     map[save]*suite.Excuse // see noteSupersededSave
 
 	// A save descends from the last load of its lease. Its root is the token of the lease that
 	// loaded nothing and so began the chain.
 	roots      []uint64               // by number
 	loadedRoot map[slotOfClaim]uint64 // of the last load
 	oldestRoot map[keyOnNode]uint64   // among the saves that a watch has reported
+}
+
+type lostSaves struct {
+	upTo   save
+	excuse *suite.Excuse
 }
 
 type slotOfClaim struct {
@@ -71,6 +80,7 @@ func (w *world) useCheckpoint(p *process, c *claim, maySave bool) {
 	if k.calls == nil {
 		*k = checkpointChecker{saves: []save{{}}, savedIn: []slotOfID{{}}, confirmed: map[slotOfID]save{}, loaded: map[slotOfID]save{}, calls: map[call]checkpointCall{}}
 		k.roots, k.loadedRoot, k.oldestRoot = []uint64{0}, map[slotOfClaim]uint64{}, map[keyOnNode]uint64{}
+		k.stored, k.lost, k.superseded = map[string]save{}, map[slotOfID]lostSaves{}, map[save]*suite.Excuse{}
 	}
 	w.input(p, w.upTo(2*time.Second), func() {
 		if p.claims.byNumber[c.number] == nil {
@@ -80,7 +90,7 @@ func (w *world) useCheckpoint(p *process, c *claim, maySave bool) {
 		started := checkpointCall{claim: c, slot: slot, atLeast: k.confirmed[slotOfID{c.ID, slot}]}
 		var op OperationID
 		root, hasLoaded := k.loadedRoot[slotOfClaim{c, slot}]
-		if maySave && (hasLoaded || w.wipe == 0) && w.IntN(4) > 0 {
+		if knowsRoot := hasLoaded && !k.isLoading(c, slot); maySave && (knowsRoot || !w.losesWrites()) && w.IntN(4) > 0 {
 			k.roots = append(k.roots, root)
 			started.save = save{c.token, len(k.saves)}
 			k.saves = append(k.saves, started.save)
@@ -91,10 +101,22 @@ func (w *world) useCheckpoint(p *process, c *claim, maySave bool) {
 		}
 		k.calls[call{p, op}] = started
 		if w.IntN(5) == 0 {
-			w.input(p, w.upTo(10*time.Millisecond), func() { p.Abandon(c.number, op) })
+			w.input(p, w.upTo(10*time.Millisecond), func() {
+				p.Abandon(c.number, op)
+				delete(k.calls, call{p, op})
+			})
 		}
 		w.useCheckpoint(p, c, true)
 	})
+}
+
+func (k *checkpointChecker) isLoading(c *claim, slot hooks.Slot) bool {
+	for _, pending := range k.calls {
+		if pending.claim == c && pending.slot == slot && pending.save == (save{}) {
+			return true
+		}
+	}
+	return false
 }
 
 func (w *world) completed(p *process, done Completion) {
@@ -105,9 +127,8 @@ func (w *world) completed(p *process, done Completion) {
 		return
 	}
 
-	if w.wipe > 0 { // saves may be lost, so the other promises do not hold
+	if w.losesWrites() {
 		w.checkRoot(p, started, done)
-		return
 	}
 
 	id, token := slotOfID{started.claim.ID, started.slot}, started.claim.token
@@ -118,7 +139,7 @@ func (w *world) completed(p *process, done Completion) {
 		if number != 0 && k.savedIn[number] != id {
 			w.breaks(ruleSlots, id, " has ", number, " of ", k.savedIn[number])
 		}
-		if k.saves[number].isBefore(started.atLeast) {
+		if got := k.saves[number]; got.isBefore(started.atLeast) && !w.excusesOlderData(id, p.leases[id.id].token, got, started.atLeast) {
 			w.breaks(ruleLastSave, id, " has ", number, " after ", started.atLeast.number)
 		}
 		if token > loaded.token {
@@ -129,7 +150,8 @@ func (w *world) completed(p *process, done Completion) {
 
 	w.say(p, "has saved", started.save.number, "of", id)
 	k.confirmedSaves++
-	if token < loaded.token && k.saves[loaded.number].isBefore(started.save) {
+	w.noteSupersededSave(id, started.save)
+	if got := k.saves[loaded.number]; token < loaded.token && got.isBefore(started.save) && !w.excusesOlderData(id, loaded.token, got, started.save) {
 		w.breaks(ruleNoLateSave, id, " has save ", started.save.number, ", which the next holder has not loaded")
 	}
 	if k.confirmed[id].isBefore(started.save) {
@@ -141,6 +163,9 @@ func (w *world) completed(p *process, done Completion) {
 // up to four seconds.
 func (w *world) restartEmpty() {
 	w.say(nil, "HAS RESTARTED EMPTY")
+	for key := range w.records {
+		w.noteLoss(key, loss{byServer: true})
+	}
 	clear(w.records)
 	w.undo = nil
 	w.primary++
@@ -154,6 +179,41 @@ func (w *world) restartEmpty() {
 	w.boot(fmt.Sprint("n", len(w.nodes), "."), 1)
 }
 
+func (w *world) losesWrites() bool { return w.wipe+w.forget+w.restore+w.hand > 0 }
+
+// saveIn returns the save whose data a record has, or the zero value.
+func (k *checkpointChecker) saveIn(r Record) save {
+	number, _ := strconv.Atoi(string(r.checkpoint.bytes()))
+	return k.saves[number]
+}
+
+// noteCheckpointWrite is called before p's write r of a checkpoint is stored. It notes if p builds on older data
+// than the server has had, without any way of knowing that.
+func (w *world) noteCheckpointWrite(p *process, r Record) {
+	k := &w.checkpoints
+	written, newest := k.saveIn(r), k.stored[r.key]
+	if id := k.savedIn[written.number]; r.checkpoint.Writer < k.loaded[id].token && !w.losesWrites() {
+		w.breaks(ruleNoLateSave, id, " gets save ", written.number, " after the next holder has loaded")
+	}
+	if !written.isBefore(newest) {
+		k.stored[r.key] = written
+		delete(w.losses, r.key)
+		return
+	}
+	if r.checkpoint.Writer <= newest.token {
+		return
+	}
+
+	id := k.savedIn[newest.number]
+	missed := newest
+	if confirmed := k.confirmed[id]; written.isBefore(confirmed) {
+		missed = confirmed
+	}
+	if excuse := w.excuseOfFence(p, r.key, missed); excuse != nil {
+		k.lost[id] = lostSaves{newest, excuse}
+	}
+}
+
 // rootOf returns the root of a save, given its data, or zero for no data.
 func (k *checkpointChecker) rootOf(data []byte) uint64 {
 	number, _ := strconv.Atoi(string(data))
@@ -162,11 +222,14 @@ func (k *checkpointChecker) rootOf(data []byte) uint64 {
 
 // noteCheckpoint notes a record that the watch reports to p.
 func (w *world) noteCheckpoint(p *process, r Record) {
-	if w.wipe == 0 || r.checkpoint.Data == "" || p.own.current == nil {
+	if !w.losesWrites() || r.checkpoint.Data == "" {
 		return
 	}
 	k, at := &w.checkpoints, keyOnNode{p, r.key}
-	if root := k.rootOf(r.checkpoint.bytes()); k.oldestRoot[at] == 0 || root < k.oldestRoot[at] {
+	if seen := k.saveIn(r); p.savesSeen[r.key].isBefore(seen) {
+		p.savesSeen[r.key] = seen
+	}
+	if root := k.rootOf(r.checkpoint.bytes()); p.HasSession() && (k.oldestRoot[at] == 0 || root < k.oldestRoot[at]) {
 		k.oldestRoot[at] = root
 	}
 }
@@ -179,8 +242,6 @@ func (w *world) checkRoot(p *process, started checkpointCall, done Completion) {
 	if started.save == (save{}) {
 		root = cmp.Or(k.rootOf(done.Data), c.token)
 		k.loadedRoot[slotOfClaim{c, started.slot}] = root
-	} else {
-		k.confirmedSaves++
 	}
 
 	if oldest := k.oldestRoot[keyOnNode{p, checkpointKey(c.id.key, started.slot)}]; oldest != 0 && oldest < root {

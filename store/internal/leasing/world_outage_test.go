@@ -88,7 +88,9 @@ func (w *world) checkAnswered(p *process, primary int) {
 func (w *world) checkRide(p *process, do Ready) {
 	for _, l := range p.leases {
 		if l.claim.id.lease == l.claim && !l.claim.stopping {
-			l.extended = p.validity.isExtended()
+			if l.extended = p.validity.isExtended(); do.Renewed {
+				l.renewedAt = w.now
+			}
 		}
 	}
 	if p.IsRidingOut() {

@@ -48,6 +48,8 @@ type world struct {
 	*rand.Rand
 	tell  func(string) // gets a line for each thing that happens; nil for nobody
 	trace *trace
+	aimed bool // see world_aim_test.go
+	burst burst
 
 	now, calm time.Duration // true time; when the faults end
 	events    events
@@ -64,26 +66,20 @@ type world struct {
 
 	newest map[string]Record // of each id, the last record that a node has written
 	top    map[string]uint64 // of each id, the highest token of a lease
-	blind  map[string]uint64 // of each id, a token: leases up to it do not count (see excuse)
 
-	taken map[string]moment // of each id, when a node first wrote its highest token
+	blind   map[string]blindTake     // by id
+	losses  map[string]loss          // by key
+	takenAt map[string]time.Duration // by the key of an id, when a node first wrote its highest token
 
 	checkpoints checkpointChecker
 
 	broken   []suite.Violation
-	hidden   int           // two had a lease, and the second could not know of the first
 	rides    int           // steps of nodes that ride out an outage
 	rests    int           // steps of resting nodes
 	moves    int           // that placement has asked for
 	leases   int           // that have begun
 	recovery time.Duration // from the end of the faults until each id was held for good
 	lateCall time.Duration // the last roll call of a node that has rested since the end of the faults
-}
-
-// moment is a time, and the primary at that time.
-type moment struct {
-	at      time.Duration
-	primary int
 }
 
 type undo struct {
@@ -97,7 +93,7 @@ type process struct {
 	start, ppm     time.Duration // its clock: what it showed at 0, and how much too fast it runs
 	timer          int           // number of the one that is set
 	dead, gone     bool          // the process; its children as well
-	frozen, shaken bool          // now; ever
+	frozen         bool
 	inbox          []func()      // what came while it was frozen
 	mute, cut      bool          // its writes do not arrive; it cannot begin a watch
 	watch          int           // number of the one that runs
@@ -107,6 +103,8 @@ type process struct {
 	primary, first int           // the one that these are of; the first one that it heard of
 	leases         map[string]*worldLease
 	end            Instant // Ready.LeasesEnd
+	host           string
+	starts         int // of processes on that host, including this one
 	name           string
 	poll           time.Duration     // its interval; 0 if its watch is notified
 	polled         map[string]Record // what its last poll has read
@@ -114,6 +112,13 @@ type process struct {
 	sawKey         map[string]bool   // the records that its watch has reported
 	beats          map[string]uint64 // by session, the beat that its watch has reported last
 	sawSetBackOn   int               // the last primary on which it saw a beat go back
+	savesSeen      map[string]save   // by key, the newest save that its watch has reported
+	wasResting     bool
+
+	writesWaitUntil time.Duration // its writes do not arrive before this time
+	wokeAt          time.Duration // from its last freeze
+	isolatedUntil   time.Duration // the end of its last cut or freeze
+	hinderedUntil   time.Duration // the last time at which a fault has kept it from hearing or writing
 }
 
 type worldLease struct {
@@ -122,7 +127,8 @@ type worldLease struct {
 	end    Instant // as Ready has reported it: zero for process.end
 	double bool
 
-	extended bool // it lasts only because its node rides out an outage
+	extended  bool          // it lasts only because its node rides out an outage
+	renewedAt time.Duration // when a renewal last extended it
 }
 
 func (p *process) clock(t time.Duration) Instant { return Instant(p.start + t + t*p.ppm/1e6) }
@@ -134,20 +140,21 @@ func (p *process) has(id string, t time.Duration) bool {
 }
 
 // newWorld returns a world whose faults end at calm.
-func newWorld(seed uint64, f faults, nodes, ids int, calm time.Duration) *world {
-	w := &world{faults: f, Rand: rand.New(rand.NewPCG(seed, 0)), calm: calm, trace: newTrace(),
-		records: map[string]Record{}, newest: map[string]Record{}, taken: map[string]moment{}, top: map[string]uint64{}, blind: map[string]uint64{}}
+func newWorld(seed uint64, f faults, nodes, ids int, calm time.Duration, aimed bool) *world {
+	w := &world{faults: f, Rand: rand.New(rand.NewPCG(seed, 0)), calm: calm, trace: newTrace(), aimed: aimed,
+		records: map[string]Record{}, newest: map[string]Record{}, top: map[string]uint64{},
+		blind: map[string]blindTake{}, losses: map[string]loss{}, takenAt: map[string]time.Duration{}}
 	for i := range ids {
 		w.ids = append(w.ids, strconv.Itoa(i+1))
 	}
 	for i := range nodes {
 		w.after(w.upTo(worldTTL), func() { w.boot(string(rune('a'+i)), 1) })
 	}
-	w.every(w.hand, nil, w.changeByHand)
-	w.every(w.forget, nil, func() { w.loseWrites(time.Second) })
-	w.every(w.restore, nil, func() { w.loseWrites(worldTTL) })
-	w.every(w.wipe, nil, w.restartEmpty)
-	w.every(w.restart, nil, w.restartServer)
+	w.everyFault(w.hand, nil, w.changeByHand)
+	w.everyFault(w.forget, nil, func() { w.loseWrites(time.Second, loss{byServer: true}) })
+	w.everyFault(w.restore, nil, func() { w.loseWrites(worldTTL, loss{byServer: true, byRestore: true}) })
+	w.everyFault(w.wipe, nil, w.restartEmpty)
+	w.everyFault(w.restart, nil, w.restartServer)
 	return w
 }
 
@@ -167,7 +174,8 @@ const maxClockOffset = time.Second
 // boot starts a process, with its users and its faults.
 func (w *world) boot(host string, start int) *process {
 	p := &process{start: time.Second + w.upTo(1000*time.Second), ppm: []time.Duration{-10000, w.upTo(20000) - 10000, 10000}[w.IntN(3)],
-		primary: -1, first: -1, leases: map[string]*worldLease{}, seen: map[string]uint64{}, sawKey: map[string]bool{}, beats: map[string]uint64{}}
+		primary: -1, first: -1, leases: map[string]*worldLease{}, seen: map[string]uint64{}, sawKey: map[string]bool{}, beats: map[string]uint64{},
+		savesSeen: map[string]save{}, host: host, starts: start}
 	ttl := worldTTL
 	if w.hand == 0 && w.rideOut == 0 && w.IntN(2) == 0 {
 		ttl /= 2
@@ -195,21 +203,46 @@ func (w *world) boot(host string, start int) *process {
 			})
 		})
 	}
-	w.every(w.crash, p, func() {
-		w.crashes(p)
-		w.after(w.untilCalm(w.upTo(worldTTL)), func() { w.boot(host, start+1) })
-	})
-	w.every(w.freeze, p, func() { w.freezes(p) })
-	w.every(w.renew, p, func() { w.listen(p) })
-	w.every(w.hang, p, func() { p.watchHangs = true; w.say(p, "is told nothing any more") })
-	w.every(w.cut, p, func() {
-		way := w.IntN(3)
-		p.mute, p.cut = way != 1, way != 2
-		p.watchHangs = p.watchHangs || p.cut
-		w.say(p, "is cut off", []string{"", "from news", "from writing"}[way])
-		w.after(w.untilCalm(w.upTo(2*worldTTL)), func() { p.mute, p.cut = false, false; w.say(p, "is no longer cut off") })
-	})
+	w.everyFault(w.crash, p, func() { w.crashesFor(p, w.untilCalm(w.upTo(worldTTL))) })
+	w.everyFault(w.freeze, p, func() { w.freezes(p) })
+	w.everyFault(w.renew, p, func() { w.listen(p) })
+	w.everyFault(w.hang, p, func() { w.hangs(p) })
+	w.everyFault(w.cut, p, func() { w.cutOffFor(p, w.untilCalm(w.upTo(2*worldTTL))) })
 	return p
+}
+
+func (w *world) crashesFor(p *process, long time.Duration) {
+	w.crashes(p)
+	w.after(long, func() { w.boot(p.host, p.starts+1) })
+}
+
+func (w *world) hangs(p *process) {
+	w.say(p, "is told nothing any more")
+	p.watchHangs = true
+}
+
+func (w *world) cutOffFor(p *process, long time.Duration) {
+	way := w.IntN(3)
+	p.mute, p.cut = way != 1, way != 2
+	p.watchHangs = p.watchHangs || p.cut
+	p.isolate(w.now + long)
+	w.say(p, "is cut off", []string{"", "from news", "from writing"}[way])
+	w.after(long, func() { p.mute, p.cut = false, false; w.say(p, "is no longer cut off") })
+}
+
+func (p *process) isolate(until time.Duration) {
+	p.isolatedUntil = max(p.isolatedUntil, until)
+	p.hinder(until)
+}
+
+func (p *process) hinder(until time.Duration) { p.hinderedUntil = max(p.hinderedUntil, until) }
+
+// hinderIfLate notes a message from or to p that takes longer than any without a fault.
+func (w *world) hinderIfLate(p *process, takes time.Duration) time.Duration {
+	if takes > maxDelay {
+		p.hinder(w.now + takes)
+	}
+	return takes
 }
 
 // acquire has p wait for an id, with a child that may take its time to stop.
@@ -236,7 +269,8 @@ func (w *world) step(p *process) {
 	w.trace.step(p.name, p.clock(w.now), p.Node, do)
 	w.checkFullScan(p, do)
 	for _, l := range do.Updated {
-		p.leases[p.claims.byNumber[l.Claim].ID].end = l.End
+		c := p.claims.byNumber[l.Claim]
+		p.leases[c.ID].end, w.top[c.ID] = l.End, max(w.top[c.ID], c.token)
 	}
 	var lost []*claim
 	for _, l := range do.Lost {
@@ -255,6 +289,7 @@ func (w *world) step(p *process) {
 	if p.restedAt > w.calm && len(do.Paused) > 0 && p.pause.rollCall != nil {
 		w.lateCall = w.now
 	}
+	w.aimAtTurn(p, do)
 	w.checkRide(p, do)
 	w.checkAlone(p)
 	for _, done := range do.Completed {
@@ -345,15 +380,18 @@ func (w *world) input(p *process, after time.Duration, f func()) {
 	w.after(after, func() { w.does(p, func() { p.Advance(p.clock(w.now)); f(); w.step(p) }) })
 }
 
-func (w *world) freezes(p *process) {
+func (w *world) freezes(p *process) { w.freezesFor(p, w.untilCalm(w.upTo(2*worldTTL))) }
+
+func (w *world) freezesFor(p *process, long time.Duration) {
 	if p.frozen || w.now >= w.calm {
 		return
 	}
 	w.say(p, "freezes")
-	p.frozen, p.shaken = true, true
-	w.after(w.untilCalm(w.upTo(2*worldTTL)), func() {
+	p.frozen = true
+	p.isolate(w.now + long)
+	w.after(long, func() {
 		w.say(p, "wakes")
-		p.frozen = false
+		p.frozen, p.wokeAt = false, w.now
 		for len(p.inbox) > 0 && !p.frozen {
 			f := p.inbox[0]
 			p.inbox = p.inbox[1:]
@@ -410,11 +448,11 @@ func (w *world) granted(p *process, c *claim) {
 	id := c.id
 	w.leases++
 	w.say(p, "has", id.name, "with token", c.token)
-	if c.token <= w.top[id.name] && c.token > w.blind[id.name] {
+	if blind := w.blind[id.name]; c.token <= w.top[id.name] && (c.token > blind.token || !blind.excuse.Use()) {
 		w.breaks(ruleTokens, id.name, " has had token ", w.top[id.name])
 	}
 	w.top[id.name] = max(w.top[id.name], c.token)
-	p.leases[id.name] = &worldLease{claim: c, token: c.token}
+	p.leases[id.name] = &worldLease{claim: c, token: c.token, renewedAt: w.now}
 	if w.saves {
 		w.useCheckpoint(p, c, false)
 	}
@@ -426,7 +464,7 @@ func (w *world) granted(p *process, c *claim) {
 func (w *world) returns(p *process, c *claim, after time.Duration) {
 	w.input(p, after, func() {
 		if c.id.lease == c {
-			if !p.shaken && p.clock(w.now) > cmp.Or(p.leases[c.ID].end, p.end) {
+			if end := cmp.Or(p.leases[c.ID].end, p.end); p.clock(w.now) > end && !p.excusesLateStop(end) {
 				w.breaks(ruleOneChild, "the child outlives the lease of ", c.ID)
 			}
 			w.say(p, "has stopped", c.ID)
@@ -438,52 +476,37 @@ func (w *world) returns(p *process, c *claim, after time.Duration) {
 	})
 }
 
-// checkAlone checks mutual exclusion: no other process believes that it holds a lease that p holds. It allows
-// an overlap only within a documented limit: see excuse, and rule Ride out.
+// checkAlone checks mutual exclusion: no other process believes that it holds a lease that p holds.
 func (w *world) checkAlone(p *process) {
 	for id, l := range p.leases {
 		for _, q := range w.nodes {
 			if other := q.leases[id]; q == p || !p.has(id, w.now) || !q.has(id, w.now) || l.double || other.double {
 				continue
-			} else if l.double = true; min(l.token, other.token) <= w.blind[id] {
-				w.hidden++
-			} else if mayBeAlone := w.cut > 0 && (l.extended || other.extended); !mayBeAlone { // the price of riding out
+			}
+			if l.double = true; !w.excusesOverlap(id, p, q) {
 				w.breaks(ruleOneChild, p.name, " and ", q.name, " have ", id)
 			}
 		}
 	}
 }
 
-// excuse is called before p's write r of an id is stored. If p takes the id without any way of knowing about
-// its latest lease, excuse exempts the leases so far from the checks of mutual exclusion and growing tokens.
-func (w *world) excuse(p *process, r Record) {
+// noteIDWrite is called before p's write r of an id is stored. It notes if p takes the id without any way of
+// knowing about its latest lease.
+func (w *world) noteIDWrite(p *process, r Record) {
 	last := w.newest[r.key]
 	told := p.seen[r.key+last.id.Holder] >= last.id.Token
-	if !told && r.id.Token > 1 && r.id.Holder != last.id.Holder && w.mayHaveMissed(p, last) {
-		w.blind[strings.TrimPrefix(r.key, idPrefix)] = max(r.id.Token, last.id.Token)
+	if !told && r.id.Token > 1 && r.id.Holder != last.id.Holder {
+		if excuse := w.excuseOfTake(p, last); excuse != nil {
+			w.blind[strings.TrimPrefix(r.key, idPrefix)] = blindTake{max(r.id.Token, last.id.Token), excuse}
+		}
 	}
 	if r.id.Token > last.id.Token {
-		w.taken[r.key] = moment{w.now, w.primary}
+		w.takenAt[r.key] = w.now
 	}
 	if r.id.Token >= last.id.Token {
 		w.newest[r.key] = r
+		delete(w.losses, r.key)
 	}
-}
-
-// mayHaveMissed reports whether one of the limits under "When the server loses writes" in
-// docs/design/server-protocol.md explains why p knows neither of a lease nor of its loss.
-func (w *world) mayHaveMissed(p *process, lease Record) bool {
-	forgets := w.forget+w.restore+w.wipe > 0
-	startedAfterLoss := p.first == w.primary || p.first > w.taken[lease.key].primary
-	isStranger := startedAfterLoss || lease.id.Holder != "" && !p.sawKey[lease.id.Holder]
-	isRestoreHidden := w.restore > 0 && p.restedAt != 0 && p.sawSetBackOn != w.primary
-
-	// An edit by hand is no excuse unless something else goes wrong, or it has come between two polls.
-	// A dead holder restores nothing, so only the time of day then makes the next token higher.
-	age := w.now - w.taken[lease.key].at
-	isHolderGone := slices.ContainsFunc(w.nodes, func(q *process) bool { return q.gone && q.name == nodeKey(lease.id.Holder) })
-	isEditHidden := w.hand > 0 && (w.lost > 0 || forgets || age < 2*p.poll || isHolderGone && age < maxClockOffset)
-	return (forgets && isStranger) || isRestoreHidden || isEditHidden
 }
 
 // heal is called when the faults are over. From then on each id is wanted somewhere.
@@ -519,18 +542,23 @@ func (w *world) look() {
 	w.after(worldTTL/100, w.look)
 }
 
-// send has the server write r, if what is stored has its revision, and if it is the
-// server that p knows.
+// send has the server write r, if what is stored has its revision, and if it is the server that p knows. A store
+// cannot tell a restored backup from the server that it knows.
 func (w *world) send(p *process, r Record) {
 	primary := p.primary
 	if p.mute || w.down || w.now < w.calm && w.Float64() < w.lost {
+		p.hinder(w.now)
 		return
 	}
-	w.after(w.delay()+w.queueTime(), func() {
-		if (primary < 0 || primary == w.primary) && w.records[r.key].revision == r.revision {
-			if r.isID() {
-				w.excuse(p, r)
+	w.after(w.hinderIfLate(p, max(w.delay()+w.queueTime(), p.writesWaitUntil-w.now)), func() {
+		if before := w.records[r.key]; (primary < 0 || primary == w.primary || w.restore > 0) && before.revision == r.revision {
+			switch {
+			case r.isID():
+				w.noteIDWrite(p, r)
+			case r.isCheckpoint():
+				w.noteCheckpointWrite(p, r)
 			}
+			w.aimAtWrite(p, before, r)
 			w.put(r)
 		}
 		if p.poll > 0 {
@@ -576,8 +604,22 @@ func (w *world) changeByHand() {
 	if len(w.undo) == 0 {
 		return
 	}
+	w.putByHand(w.undo[w.IntN(len(w.undo))].before)
+}
+
+// changeRecordByHand is changeByHand for the latest write of a key.
+func (w *world) changeRecordByHand(key string) {
+	for _, u := range slices.Backward(w.undo) {
+		if u.before.key == key {
+			w.putByHand(u.before)
+			return
+		}
+	}
+}
+
+func (w *world) putByHand(r Record) {
 	w.say(nil, "IS CHANGED BY HAND")
-	r := w.undo[w.IntN(len(w.undo))].before
+	w.noteLoss(r.key, loss{byHand: true})
 	if w.IntN(2) == 0 {
 		r = Record{key: r.key}
 	}
@@ -588,10 +630,11 @@ func (w *world) changeByHand() {
 }
 
 // loseWrites has the server lose the writes of a time of up to longest. Most watches notice.
-func (w *world) loseWrites(longest time.Duration) {
+func (w *world) loseWrites(longest time.Duration, cause loss) {
 	from := w.now - w.upTo(longest)
 	for i := len(w.undo) - 1; i >= 0 && w.undo[i].at > from; i-- {
 		r := w.undo[i].before
+		w.noteLoss(r.key, cause)
 		if w.records[r.key] = r; r.revision == "" {
 			delete(w.records, r.key)
 		}
@@ -621,6 +664,8 @@ func (w *world) listen(p *process) {
 			return
 		}
 		p.watchHangs = false
+		p.hinder(w.now)
+		w.strike(stepWatch, "", p)
 		var all []Record
 		for _, key := range slices.Sorted(maps.Keys(w.records)) {
 			all = append(all, w.records[key])
@@ -646,6 +691,7 @@ func (w *world) keepPolling(p *process, watch int) {
 // readSnapshot reports to p what has changed since its last poll.
 func (w *world) readSnapshot(p *process) {
 	if p.watchHangs || p.frozen {
+		p.hinder(w.now)
 		return
 	}
 	var changed []Record
@@ -669,11 +715,12 @@ func (w *world) readSnapshot(p *process) {
 // news has the watch of p tell of changes, in order.
 func (w *world) news(p *process, all, forgot bool, records []Record) {
 	if p.watchHangs || p.dead {
+		p.hinder(w.now)
 		return
 	}
 	watch, primary := p.watch, w.primary
 	p.news = max(p.news, w.now+w.delay())
-	w.input(p, p.news-w.now, func() {
+	w.input(p, w.hinderIfLate(p, p.news-w.now), func() {
 		if p.watch != watch {
 			return
 		}
@@ -702,12 +749,23 @@ func (w *world) delay() time.Duration {
 	if w.Float64() < w.late {
 		return w.untilCalm(w.upTo(2 * worldTTL))
 	}
-	return w.upTo(5 * time.Millisecond)
+	return w.upTo(maxDelay)
 }
+
+// maxDelay is how long a message takes at most without a fault.
+const maxDelay = 5 * time.Millisecond
 
 func (w *world) upTo(d time.Duration) time.Duration { return 1 + time.Duration(w.Int64N(int64(d))) }
 
 func (w *world) untilCalm(d time.Duration) time.Duration { return max(0, min(d, w.calm-w.now)) }
+
+// everyFault is every for a fault, which is rarer in an aimed world.
+func (w *world) everyFault(mean time.Duration, p *process, f func()) {
+	if w.aimed {
+		mean *= aimedRarity
+	}
+	w.every(mean, p, f)
+}
 
 // every has f happen at random times, until the faults are over or p has crashed.
 func (w *world) every(mean time.Duration, p *process, f func()) {

@@ -1,0 +1,140 @@
+package leasing
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"highlander/internal/test/suite"
+)
+
+// This file has all that excuses an event from a safety rule. The limits are those under "When the server loses
+// writes" in docs/design/server-protocol.md.
+var (
+	excuseFrozen   = suite.NewExcuse("frozen child")
+	excuseRider    = suite.NewExcuse("cut-off rider")
+	excuseNewcomer = suite.NewExcuse("newcomer after a loss")
+	excuseRestore  = suite.NewExcuse("unnoticed restore")
+	excuseEdit     = suite.NewExcuse("unseen edit")
+	excuseClock    = suite.NewExcuse("forgotten token")
+	excuseNoCopy   = suite.NewExcuse("no copy within reach")
+	excuseOldChain = suite.NewExcuse("restored checkpoint")
+)
+
+// loss says how a record has been lost since a node last wrote its newest value.
+type loss struct {
+	at                          time.Duration // of the first loss
+	primary                     int           // the primary before the first loss
+	byServer, byRestore, byHand bool          // byRestore implies byServer
+}
+
+// noteLoss adds a cause to the loss of a record.
+func (w *world) noteLoss(key string, cause loss) {
+	l, found := w.losses[key]
+	if !found {
+		l = loss{at: w.now, primary: w.primary}
+	}
+	l.byServer, l.byRestore, l.byHand = l.byServer || cause.byServer, l.byRestore || cause.byRestore, l.byHand || cause.byHand
+	w.losses[key] = l
+}
+
+// excusesLateStop reports whether a child may be running after the end of its lease.
+func (p *process) excusesLateStop(end Instant) bool {
+	return excuseFrozen.If(p.wokeAt != 0 && p.clock(p.wokeAt) > end.Add(-p.config.TTL))
+}
+
+// excusesOverlap reports whether p and q may both have a lease of id.
+func (w *world) excusesOverlap(id string, p, q *process) bool {
+	ridesAlone := func(p *process) bool {
+		l := p.leases[id]
+		return l.extended && p.isolatedUntil > l.renewedAt
+	}
+	if blind := w.blind[id]; min(p.leases[id].token, q.leases[id].token) <= blind.token {
+		return blind.excuse.Use()
+	}
+	return excuseRider.If(ridesAlone(p) || ridesAlone(q))
+}
+
+// blindTake is the take of an id by a node that could not know of its latest lease.
+type blindTake struct {
+	token  uint64 // the leases up to this token may overlap, and their tokens may fall
+	excuse *suite.Excuse
+}
+
+// excuseOfTake returns why p, which takes an id, knows neither of its latest lease nor that the record of that
+// lease was lost. It returns nil if p has no such reason.
+func (w *world) excuseOfTake(p *process, lease Record) *suite.Excuse {
+	id := strings.TrimPrefix(lease.key, idPrefix)
+	var holders []*process
+	if q := w.ownerOf(lease.id.Holder); q != nil && q.has(id, w.now) {
+		holders = append(holders, q)
+	}
+	l, writtenAt := w.losses[lease.key], w.takenAt[lease.key]
+	if excuse := w.excuseOfIgnorance(p, l, writtenAt, holders); excuse != nil {
+		return excuse
+	}
+
+	// Nobody restores the record of a lease that has ended, so only the time of day makes the next token higher.
+	if len(holders) == 0 && l != (loss{}) && w.now-writtenAt < maxClockOffset {
+		return excuseClock
+	}
+	return nil
+}
+
+// excuseOfIgnorance returns why p has not waited for one of the nodes that could restore a lost record.
+func (w *world) excuseOfIgnorance(p *process, l loss, writtenAt time.Duration, restorers []*process) *suite.Excuse {
+	isKnown := func(q *process) bool { return p.sawKey[q.own.current.key] }
+	isPrompt := func(q *process) bool { return !q.watchHangs && q.hinderedUntil < l.at+watchPause/2 }
+	switch {
+	case l.byServer && (p.first > l.primary || len(restorers) > 0 && !slices.ContainsFunc(restorers, isKnown)):
+		return excuseNewcomer
+	case l.byRestore && p.sawSetBackOn != w.primary:
+		return excuseRestore
+	case l.byHand && len(restorers) > 0 && (w.now-writtenAt < 2*p.poll || !slices.ContainsFunc(restorers, isPrompt)):
+		return excuseEdit
+	}
+	return nil
+}
+
+// excuseOfFence returns why p, which fences a checkpoint, may keep data that is older than the save s. It returns
+// nil if p has seen that save, or should have waited for a node that has.
+func (w *world) excuseOfFence(p *process, key string, s save) *suite.Excuse {
+	l, isLost := w.losses[key]
+	if !isLost || !p.savesSeen[key].isBefore(s) {
+		return nil
+	}
+	copies := slices.DeleteFunc(slices.Clone(w.nodes), func(q *process) bool { return q.dead || !q.HasSession() || q.savesSeen[key].isBefore(s) })
+
+	// A roll call waits for a silent node only for a TTL, and an edit causes none.
+	isPrompt := func(q *process) bool { return q.hinderedUntil < l.at+q.config.TTL/2 }
+	if !slices.ContainsFunc(copies, isPrompt) {
+		return excuseNoCopy
+	}
+	if l.byHand {
+		return excuseEdit
+	}
+	return w.excuseOfIgnorance(p, l, l.at, copies)
+}
+
+// noteSupersededSave excuses the loss of a confirmed save if the id was taken from its lease with an excuse.
+func (w *world) noteSupersededSave(id slotOfID, s save) {
+	if blind := w.blind[id.id]; s.token <= blind.token && s.token < w.top[id.id] {
+		w.checkpoints.superseded[s] = blind.excuse
+	}
+}
+
+// excusesOlderData reports whether a lease that began with a token may have loaded the save got, although the save
+// want is confirmed.
+func (w *world) excusesOlderData(id slotOfID, token uint64, got, want save) bool {
+	k := &w.checkpoints
+	if blind := w.blind[id.id]; token < want.token && token <= blind.token { // it has not heard of the second holder
+		return blind.excuse.Use()
+	}
+	if k.superseded[want].Use() {
+		return true
+	}
+	if lost := k.lost[id]; !lost.upTo.isBefore(want) {
+		return lost.excuse.Use()
+	}
+	return excuseOldChain.If(got.number != 0 && k.roots[got.number] < k.roots[want.number])
+}
