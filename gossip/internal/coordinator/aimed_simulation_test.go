@@ -23,8 +23,9 @@ type aimedRun struct {
 	swing  *process // see aim.swings
 
 	// For noticing the steps of the protocol.
-	follows map[*process]string
-	missing map[*process]int
+	follows  map[*process]string
+	missing  map[*process]int
+	servedBy map[*process]string // the coordinator at the last result of a load or save
 
 	silentSince  map[*end]time.Duration
 	starvedUntil map[*process]time.Duration
@@ -42,6 +43,8 @@ type aim struct {
 	skewed   bool // the clocks differ, so the cluster time jumps, and a new node may be the oldest
 	proxied  bool // see world.proxy; single links break too, and no stream goes around them
 	swings   bool // both coordinators of a split count on one node, which is the only one to change sides
+	saves    bool // the holders of two ids load and save, and faults follow those calls too
+	folders  bool // with saves: the hosts have state folders, and may all lose power
 }
 
 var aims = []aim{
@@ -57,6 +60,9 @@ var aims = []aim{
 	{title: "5 all", machines: 5, lasts: 35 * sec, restarts: true, freezes: true, skewed: true},
 	{title: "3 shared ports", machines: 3, perHost: 2, lasts: 25 * sec, restarts: true},
 	{title: "3 shared ports and all", machines: 3, perHost: 2, lasts: 25 * sec, restarts: true, freezes: true, skewed: true},
+	{title: "3 saves", machines: 3, lasts: 25 * sec, restarts: true, freezes: true, saves: true},
+	{title: "5 saves", machines: 5, lasts: 20 * sec, restarts: true, saves: true},
+	{title: "3 folders", machines: 3, lasts: 25 * sec, restarts: true, saves: true, folders: true},
 }
 
 func TestSimulationWithAimedFaults(t *testing.T) {
@@ -65,7 +71,7 @@ func TestSimulationWithAimedFaults(t *testing.T) {
 			t.Parallel()
 			var gaps []time.Duration
 			var vacant time.Duration
-			all, bad := seedRange(*seeds/25), 0
+			all, bad := seedRange(*seeds/32), 0
 			for _, seed := range all {
 				a := newAimedRun(p, seed)
 				if a.play(t, a.playOut); len(a.violations) > 0 {
@@ -90,17 +96,24 @@ func newAimedRun(p aim, seed uint64) *aimedRun {
 	}
 	r := &run{
 		world: newWorld(seed, p.machines*max(ports, 1)), profile: profile{quorum: true}, faults: rand.New(rand.NewPCG(seed, 2)),
-		whole: -1, ids: []string{"a", "b", "c", "d", "e", "f"}, top: map[string]uint64{}, ended: map[string]time.Duration{},
+		whole: -1, ids: []string{"a", "b", "c", "d", "e", "f"}, top: map[string]uint64{}, witnesses: map[string][]*process{}, ended: map[string]time.Duration{},
 	}
 	a := &aimedRun{
 		run: r, aim: p, side: make([]int, p.machines),
-		follows: map[*process]string{}, missing: map[*process]int{},
+		follows: map[*process]string{}, missing: map[*process]int{}, servedBy: map[*process]string{},
 		silentSince: map[*end]time.Duration{}, starvedUntil: map[*process]time.Duration{},
 	}
 	r.stopWithin = []time.Duration{2 * sec, 5 * sec}[seed%2]
 	r.world.patience = []time.Duration{6 * sec, 30 * sec}[seed/2%2] // the command's, and Go's
 	r.world.quorum, r.world.proxy, r.world.ports, r.hostNames = p.machines/2+1, p.proxied, ports, ports > 0
 	r.onLapse, r.onReady = a.stopAtExpiry, a.observe
+	if p.saves {
+		r.ids = r.ids[:2]
+		withFeatures(r, seed).hasFolders, r.onReady = p.folders, a.observeCalls
+	}
+	if p.folders {
+		r.withDisks([]time.Duration{2 * ms, 30 * ms, slowestWrite}[seed%3])
+	}
 
 	for machine := range p.machines {
 		skew := time.Hour
@@ -199,6 +212,8 @@ func (a *aimedRun) burst() {
 		a.applySides()
 		if a.swings {
 			a.chooseSwing(a.hosts[larger[len(larger)-1]].process)
+		} else if a.saves && a.oneIn(2) {
+			a.surprise(a.side[larger[0]])
 		}
 	case a.restarts && !a.oneIn(4):
 		a.restartAcross(h)
@@ -215,6 +230,17 @@ func (a *aimedRun) chooseSwing(p *process) {
 		for _, to := range a.processes() {
 			if from.news[to] = a.now + 200*ms + a.draw(600*ms); to == p {
 				from.news[to] += 1900 * ms
+			}
+		}
+	}
+}
+
+// surprise makes memberlist report the split late on one side, and early on the other.
+func (a *aimedRun) surprise(side int) {
+	for _, from := range a.processes() {
+		for _, to := range a.processes() {
+			if from.news[to] = a.now + 200*ms + a.draw(600*ms); a.side[a.machineOf(from.host)] == side {
+				from.news[to] += 3 * sec
 			}
 		}
 	}
@@ -239,6 +265,36 @@ func (a *aimedRun) observe(p *process, r Ready) {
 
 	if len(r.Ping) > 0 && a.now < a.starvedUntil[p] { // it reads the answers late
 		a.after(0, func() { a.stall(p, a.draw(3500*ms)) })
+	}
+}
+
+// observeCalls is observe for a run with saves. A fault may follow the start of a save, its confirmation, and a
+// load. An upload follows each change of the coordinator, at which observe aims already.
+func (a *aimedRun) observeCalls(p *process, r Ready) {
+	a.features.handleReady(p, r)
+	a.observe(p, r)
+	isSplit := slices.Contains(a.side, 0) && slices.Contains(a.side, 1)
+	isFirstResult := len(r.Results) > 0 && a.servedBy[p] != a.follows[p]
+	if isFirstResult {
+		a.servedBy[p] = a.follows[p]
+	}
+	switch {
+	case isFirstResult && isSplit && !a.oneIn(4): // the previous coordinator does not have the save
+		a.after(a.draw(300*ms), func() { a.changeSides(p.host) })
+	case (len(r.Results) > 0 || r.Write != nil) && a.oneIn(16):
+		a.strike(p.host)
+	}
+}
+
+// changeSides has the process on h give up its ids in some way, and takes its machine to the other side.
+func (a *aimedRun) changeSides(h *host) {
+	switch {
+	case a.isOver():
+	case a.oneIn(2):
+		a.restartAcross(h)
+	default:
+		a.releaseSome(h)
+		a.cross(h)
 	}
 }
 
@@ -283,6 +339,8 @@ func (a *aimedRun) strike(h *host) {
 		h := []*host{h, h, a.anyHost()}[a.faults.IntN(3)]
 		switch kind := a.faults.IntN(10); {
 		case a.isOver():
+		case kind < 2 && a.folders && a.oneIn(2):
+			a.failPower()
 		case kind < 2:
 			a.cross(h)
 		case kind < 3:
@@ -419,6 +477,16 @@ func (a *aimedRun) restart(h *host) {
 		if a.endProcess(h.process); !a.isForMigrations(h) {
 			a.after(30*ms+a.draw(sec), func() { a.boot(h) })
 		}
+	}
+}
+
+// failPower restarts all machines from their folders, in any order.
+func (a *aimedRun) failPower() {
+	a.logf("FAULT the power fails")
+	for _, p := range slices.Clone(a.processes()) {
+		p.host.on = false
+		a.remove(p)
+		a.after(30*ms+a.draw(5*sec), func() { a.boot(p.host) })
 	}
 }
 

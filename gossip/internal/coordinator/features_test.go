@@ -16,13 +16,15 @@ import (
 // saves increasing numbers in each, so that a load of a lower number reveals a lost save.
 type features struct {
 	*run
-	random *rand.Rand
-	mixed  bool // the nodes on odd hosts run the first release
+	random     *rand.Rand
+	mixed      bool // the nodes on odd hosts run the first release
+	hasFolders bool
+	allDownAt  time.Duration // with folders: the last time that no process was left
 
 	calls     map[callKey]call
 	saved     int
-	confirmed map[string]call      // by record, the last save that was confirmed
-	loadedBy  map[string]*simLease // by record, the last lease that has loaded
+	confirmed map[string]call // by record, the last save that was confirmed
+	lastLoad  map[string]call // by record, the last load
 	loads     int
 }
 
@@ -38,8 +40,10 @@ type call struct {
 	lease  *simLease
 	value  int // zero for a Load
 	at     time.Duration
-	deaths int  // how many processes had ended by then
-	alone  bool // no second node was there when it was confirmed
+	deaths int        // how many processes had ended by then
+	alone  bool       // no second node was there when it was confirmed
+	copies []*process // that stored it when it was confirmed, or when they ended during the call
+	loaded int        // the result of a Load
 }
 
 func (c call) record() string { return recordID(c.id, c.slot) }
@@ -47,7 +51,7 @@ func (c call) record() string { return recordID(c.id, c.slot) }
 func withFeatures(r *run, seed uint64) *features {
 	f := &features{
 		run: r, random: rand.New(rand.NewPCG(seed, 3)), mixed: seed%4 == 0 && !r.profile.quorum,
-		calls: map[callKey]call{}, confirmed: map[string]call{}, loadedBy: map[string]*simLease{},
+		calls: map[callKey]call{}, confirmed: map[string]call{}, lastLoad: map[string]call{},
 	}
 	r.features = f
 	r.onReady = f.handleReady
@@ -68,10 +72,11 @@ func (f *features) placement(p *process) highlander.Placement {
 	}
 }
 
-// keepsSaves reports whether each holder must see the confirmed saves of all earlier ones. There are no
-// state folders, so if processes end, the only node that still has a save may be frozen or cut off.
-func (f *features) keepsSaves() bool {
-	return f.never || (f.profile.quorum && f.profile.kill == 0 && f.stop == 0)
+// storing returns those of the processes that store a save, or a later one.
+func storing(save call, processes []*process) []*process {
+	return slices.DeleteFunc(slices.Clone(processes), func(q *process) bool {
+		return number(q.node.table.get(save.record()).Checkpoint.Data) < save.value
+	})
 }
 
 func (f *features) deaths() int { return f.starts - len(f.processes()) }
@@ -109,7 +114,7 @@ func (f *features) whileHeld(p *process, id string, l *simLease, do func()) {
 func (f *features) begin(p *process, c call) {
 	f.whileHeld(p, c.id, c.lease, func() {
 		c.at = f.now
-		c.deaths = f.deaths()
+		c.deaths, c.copies = f.deaths(), slices.Clone(f.processes())
 		p.input(func() {
 			if c.value == 0 {
 				f.calls[callKey{p, p.node.Load(c.lease.number, c.slot)}] = c
@@ -135,10 +140,10 @@ func (f *features) finish(p *process, c call, result Result) {
 		f.loads++
 		f.checkLoad(p, c, number(result.Data))
 	} else {
-		if by := f.loadedBy[c.record()]; f.keepsSaves() && by != c.lease {
-			f.violation(ruleSaves, "%s has saved %s after a later holder has loaded", p.name, c.id)
+		if load := f.lastLoad[c.record()]; load.lease != c.lease && load.loaded < c.value && !f.excusesLateSave(load) {
+			f.violation(ruleSaves, "%s has saved %d for %q, and a later holder has loaded %d", p.name, c.value, c.record(), load.loaded)
 		}
-		c.alone = len(p.node.Members()) == 1
+		c.alone, c.copies = len(p.node.Members()) == 1, storing(c, slices.Concat(c.copies, f.processes()))
 		if c.value > f.confirmed[c.record()].value {
 			f.confirmed[c.record()] = c
 		}
@@ -151,21 +156,15 @@ func number(data []byte) int {
 	return n
 }
 
-// checkLoad checks that a confirmed save is lost only with all nodes that had it, and that those
-// were two if there were two.
+// checkLoad checks that a load returns the last confirmed save, or a later one.
 func (f *features) checkLoad(p *process, c call, loaded int) {
-	f.loadedBy[c.record()] = c.lease
+	c.loaded = loaded
+	f.lastLoad[c.record()] = c
 	last := f.confirmed[c.record()]
-	if !f.keepsSaves() || loaded >= last.value {
+	if loaded >= last.value {
 		return
 	}
-
-	copies := 2
-	if last.alone || f.mixed {
-		copies = 1
-	}
-	survives := slices.ContainsFunc(f.processes(), func(q *process) bool { return number(q.node.table.get(c.record()).Checkpoint.Data) >= last.value })
-	if survives || f.deaths()-last.deaths < copies {
+	if !f.excusesLoss(p, last) {
 		f.violation(ruleSaves, "%s has loaded %d for %q, though %d was confirmed", p.name, loaded, c.record(), last.value)
 	}
 	delete(f.confirmed, c.record())

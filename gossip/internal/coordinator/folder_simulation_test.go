@@ -13,11 +13,9 @@ type restarts struct {
 	*features
 	disks []*disk
 
-	allDownAt  time.Duration    // when the last process ended, the last time that none was left
-	granted    []timedToken     // the first token of each lease
-	floors     map[*host]uint64 // tokens that a host's folder must exceed
-	afterAll   int              // loads that have returned a save from before a restart of all
-	lastKillAt [2]time.Duration
+	granted  []timedToken     // the first token of each lease
+	floors   map[*host]uint64 // tokens that a host's folder must exceed
+	afterAll int              // loads that have returned a save from before a restart of all
 }
 
 type timedToken struct {
@@ -34,7 +32,7 @@ const (
 
 func newRestarts(seed uint64) *restarts {
 	s := &restarts{features: withFeatures(newRun(profile{never: true}, seed), seed), floors: map[*host]uint64{}}
-	s.mixed = false
+	s.mixed, s.hasFolders = false, true
 	s.onReady = s.handleReady
 	s.disks = s.withDisks([]time.Duration{2 * ms, 30 * ms, slowestWrite}[seed%3])
 
@@ -50,7 +48,6 @@ func newRestarts(seed uint64) *restarts {
 func (s *restarts) restartOne(h *host) {
 	if h.process != nil {
 		s.logf("%s is killed", h.process.name)
-		s.lastKillAt = [2]time.Duration{s.lastKillAt[1], s.now}
 		s.down(h, 12*sec)
 	}
 }
@@ -96,16 +93,15 @@ func (s *restarts) handleReady(p *process, r Ready) {
 	}
 	for _, result := range r.Results {
 		if c, ok := s.calls[callKey{p, result.Seq}]; ok && result.Err == nil {
-			s.check(p, c, number(result.Data))
+			s.check(p, c)
 		}
 	}
 	s.features.handleReady(p, r)
 }
 
 // check checks that a confirmed save is on the holder's disk, and on a second disk if a second node was running
-// (rule On disk). It also checks that later loads return the save. A load may miss the save only if two nodes,
-// which may have stored both copies, have been killed since while other nodes kept running.
-func (s *restarts) check(p *process, c call, loaded int) {
+// (rule On disk).
+func (s *restarts) check(p *process, c call) {
 	if c.value != 0 {
 		isOn := func(d *disk) bool { return number(d.records[c.record()].Checkpoint.Data) >= c.value }
 		copies := len(slices.DeleteFunc(slices.Clone(s.disks), func(d *disk) bool { return !isOn(d) }))
@@ -116,12 +112,7 @@ func (s *restarts) check(p *process, c call, loaded int) {
 		return
 	}
 
-	last := s.confirmed[c.record()]
-	wasAllDown := last.at < s.allDownAt
-	if loaded < last.value && (wasAllDown || s.lastKillAt[0] < last.at) {
-		s.violation(ruleSaves, "%s has loaded %d for %q, though %d was confirmed", p.name, loaded, c.record(), last.value)
-	}
-	if wasAllDown && last.value != 0 {
+	if last := s.confirmed[c.record()]; last.value != 0 && last.at < s.allDownAt {
 		s.afterAll++
 	}
 }

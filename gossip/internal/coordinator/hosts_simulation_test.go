@@ -15,9 +15,8 @@ type sharedPorts struct {
 	machines []*machine
 	unitOf   map[*process]*unit
 
-	allDownAt time.Duration // of the last power failure of all machines
-	afterAll  int           // loads of a save from before that
-	shortened int           // those of them for which a machine was still off
+	afterAll  int // loads of a save from before the last power failure of all machines
+	shortened int // those of them for which a machine was still off
 }
 
 type machine struct {
@@ -43,7 +42,7 @@ const unitsPerMachine = 3
 func newSharedPorts(seed uint64) *sharedPorts {
 	r := newRun(profile{quorum: true, ports: unitsPerMachine}, seed)
 	s := &sharedPorts{features: withFeatures(r, seed), unitOf: map[*process]*unit{}}
-	s.hostNames, s.keepAlive, s.onReady = true, 3*sec, s.handleReady
+	s.hostNames, s.hasFolders, s.keepAlive, s.onReady = true, true, 3*sec, s.handleReady
 	for ports := range slices.Chunk(s.hosts, unitsPerMachine) {
 		m := &machine{ports: ports}
 		s.machines = append(s.machines, m)
@@ -184,18 +183,14 @@ func (s *sharedPorts) handleReady(p *process, r Ready) {
 	}
 	for _, result := range r.Results {
 		if c, ok := s.calls[callKey{p, result.Seq}]; ok && result.Err == nil && c.value == 0 {
-			s.checkLoaded(p, c, number(result.Data))
+			s.countLoad(c)
 		}
 	}
 	s.features.handleReady(p, r)
 }
 
-func (s *sharedPorts) checkLoaded(p *process, c call, loaded int) {
-	last := s.confirmed[c.record()]
-	if loaded < last.value {
-		s.violation(ruleSaves, "%s has loaded %d for %q, though %d was confirmed at %v", p.name, loaded, c.record(), last.value, last.at)
-	}
-	if last.value != 0 && last.at < s.allDownAt {
+func (s *sharedPorts) countLoad(c call) {
+	if last := s.confirmed[c.record()]; last.value != 0 && last.at < s.allDownAt {
 		s.afterAll++
 		if slices.ContainsFunc(s.machines, func(m *machine) bool { return s.now < m.offUntil }) {
 			s.shortened++

@@ -100,17 +100,16 @@ var profiles = []profile{
 type run struct {
 	*world
 	profile
-	faults  *rand.Rand // a source of its own, so that a change of the protocol does not change the faults
-	ids     []string
-	top     map[string]uint64
-	ended   map[string]time.Duration // when an id lost its last holder
-	whole   time.Duration            // since when all processes see and reach each other; -1: they do not
-	sides   []int                    // of the last split, if nothing has happened since
-	splitAt time.Duration            // when the last split began
-	healed  time.Duration
-	divided bool
-
-	startedApart bool // a process has found none of the running ones
+	faults    *rand.Rand // a source of its own, so that a change of the protocol does not change the faults
+	ids       []string
+	top       map[string]uint64
+	witnesses map[string][]*process    // of each id, the holder of its highest token and its coordinator; nil once all nodes have ended
+	ended     map[string]time.Duration // when an id lost its last holder
+	whole     time.Duration            // since when all processes see and reach each other; -1: they do not
+	sides     []int                    // of the last split, if nothing has happened since
+	splitAt   time.Duration            // when the last split began
+	healed    time.Duration
+	divided   bool
 
 	features *features // nil: the processes only acquire and release
 
@@ -129,7 +128,7 @@ func newRun(p profile, seed uint64) *run {
 	}
 	r := &run{
 		world: newWorld(seed, machines*max(p.ports, 1)), profile: p, faults: faults, whole: -1,
-		ids: []string{"a", "b"}[:1+faults.IntN(2)], top: map[string]uint64{}, ended: map[string]time.Duration{},
+		ids: []string{"a", "b"}[:1+faults.IntN(2)], top: map[string]uint64{}, witnesses: map[string][]*process{}, ended: map[string]time.Duration{},
 	}
 	r.world.late, r.world.ports, r.world.proxy = p.late, p.ports, p.proxy
 	r.stopWithin = cmp.Or(p.stopWithin, stopWithin)
@@ -237,7 +236,6 @@ func (r *run) joinOrStart(p *process, since time.Duration) {
 	case len(found) > 0:
 		p.join(found[r.IntN(len(found))])
 	}
-	r.startedApart = r.startedApart || !running && slices.ContainsFunc(r.processes(), func(q *process) bool { return q.joined })
 	for _, q := range found {
 		if r.machineOf(q.host) == r.machineOf(p.host) {
 			p.join(q)
@@ -278,8 +276,6 @@ func names(all []*process) string {
 	return b.String()
 }
 
-func (r *run) calm() bool { return r.whole >= 0 && r.now-r.whole > 3*sec }
-
 func (r *run) granted(p *process, c Claim) {
 	l := p.wants[c.ID]
 	if l == nil || l.number != c.Number {
@@ -291,10 +287,11 @@ func (r *run) granted(p *process, c Claim) {
 	}
 	others := slices.DeleteFunc(r.holders(c.ID), func(q *process) bool { return q == p })
 	r.logf("%s has %s, token %d, beside %s", p.name, c.ID, c.Token, names(others))
-	if c.Token <= r.top[c.ID] && len(others) == 0 && len(p.sees) > 0 && (r.never || r.calm()) {
+	if c.Token > r.top[c.ID] || r.excusesFreshStart(c.ID) {
+		r.top[c.ID], r.witnesses[c.ID] = c.Token, []*process{p, cmp.Or(r.hostOf(p.node.Coordinator()).process, p)}
+	} else if !r.excusesToken(p, c.ID, others) {
 		r.violation(ruleTokens, "%s has %s with token %d after %d", p.name, c.ID, c.Token, r.top[c.ID])
 	}
-	r.top[c.ID] = max(r.top[c.ID], c.Token)
 	l.token = c.Token
 	if l.has {
 		return
@@ -323,8 +320,7 @@ func (r *run) overlap(p *process, id string, others []*process) {
 		r.avoidable++
 		r.logf("THIS COULD BE AVOIDED")
 	}
-	isUnexpired := func(q *process) bool { return r.now < r.expiry(q, q.wants[id].number) }
-	if r.never || r.calm() || (r.profile.quorum && slices.ContainsFunc(others, isUnexpired)) {
+	if !r.excusesOverlap(id, others) {
 		r.violation(ruleOneHolder, "%s was given %s, which %s has", p.name, id, names(others))
 	}
 }
@@ -427,7 +423,9 @@ func (r *run) remove(p *process) {
 
 	// A process that has not met another one yet knows no token, so the next cluster is a new one.
 	if !slices.ContainsFunc(r.processes(), func(q *process) bool { return q.joined || len(q.sees) > 0 }) {
-		clear(r.top)
+		for id := range r.witnesses {
+			r.witnesses[id] = nil
+		}
 	}
 	for _, id := range r.ids {
 		if l := p.wants[id]; l != nil {
@@ -608,9 +606,7 @@ func (r *run) run() {
 			r.violation(ruleOneHolder, "in the end, %s is with %s", id, names(holders))
 		}
 		for _, p := range holders {
-			// All nodes that knew a higher token may have ended on the other side of a split.
-			mayBeLost := r.profile.kill > 0 || r.stop > 0 && r.startedApart
-			if l := p.wants[id]; l.token < r.top[id] && !mayBeLost {
+			if l := p.wants[id]; l.token < r.top[id] && !r.excusesLastToken(id) {
 				r.violation(ruleTokens, "%s has %s with token %d in the end, though there was %d", p.name, id, l.token, r.top[id])
 			}
 		}

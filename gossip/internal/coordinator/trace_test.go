@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"highlander/internal/test/suite"
 )
 
 // A refactoring must not change what the nodes do. To check that, run the tests with -trace-file
@@ -25,6 +27,7 @@ var traces struct {
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(1000) // the heap is small, so collecting it would take much of the time
 	m.Run()
+	suite.PrintExcuses()
 	if *traceFile == "" {
 		return
 	}

@@ -1,0 +1,93 @@
+package coordinator
+
+import (
+	"slices"
+	"time"
+
+	"highlander/internal/test/suite"
+)
+
+// This file has all that excuses an event from a safety rule. In a profile with the flag never, the network is
+// whole and no node is given up, so the excuses for a netsplit do not apply there.
+var (
+	excuseFrozen     = suite.NewExcuse("frozen child")
+	excuseSplit      = suite.NewExcuse("netsplit without a quorum")
+	excuseLostToken  = suite.NewExcuse("forgotten token")
+	excuseLostCopies = suite.NewExcuse("no copy within reach")
+)
+
+// calm reports whether all nodes have reached each other for long enough to have merged.
+func (r *run) calm() bool { return r.isCalmSince(r.now) }
+
+func (r *run) isCalmSince(t time.Duration) bool { return r.whole >= 0 && t-r.whole > 3*sec }
+
+// mayHaveSplitSince reports whether nodes without a quorum may have given each other up at some time since t.
+func (r *run) mayHaveSplitSince(t time.Duration) bool {
+	return !r.profile.quorum && !r.never && !r.isCalmSince(t)
+}
+
+// excusesOverlap reports whether an id may be granted while other processes hold it. With a quorum, only a frozen
+// process holds a lease that has expired.
+func (r *run) excusesOverlap(id string, others []*process) bool {
+	if !r.profile.quorum {
+		return excuseSplit.If(r.mayHaveSplitSince(r.now))
+	}
+	return excuseFrozen.If(!slices.ContainsFunc(others, func(q *process) bool { return r.now < r.expiry(q, q.wants[id].number) }))
+}
+
+// excusesToken reports whether p may be granted a token that is not the highest of its id. others are the
+// processes that hold the id too.
+func (r *run) excusesToken(p *process, id string, others []*process) bool {
+	if !r.profile.quorum && excuseSplit.If(len(others) > 0 || len(p.sees) == 0 || r.mayHaveSplitSince(r.now)) {
+		return true
+	}
+	return r.profile.quorum && excuseLostToken.If(r.mayLackAll(p, r.witnesses[id]))
+}
+
+// excusesFreshStart reports whether the tokens of an id may begin anew, because all nodes have ended since its
+// last grant.
+func (r *run) excusesFreshStart(id string) bool {
+	witnesses, wasGranted := r.witnesses[id]
+	return excuseLostToken.If(wasGranted && witnesses == nil)
+}
+
+// excusesLastToken reports whether the last holder of an id may have a token that is not the highest. All nodes
+// that knew a higher token may have ended on the other side of a split.
+func (r *run) excusesLastToken(id string) bool {
+	return excuseLostToken.If(slices.ContainsFunc(r.witnesses[id], func(q *process) bool { return !q.alive }))
+}
+
+// mayLackAll reports whether the cluster of p may lack all the processes that had something: some of them have
+// ended, and the coordinator of p does not reach the others. A quorum shares a host with every earlier quorum, so
+// it lacks nothing unless a process has ended.
+func (r *run) mayLackAll(p *process, had []*process) bool {
+	coordinator := r.hostOf(p.node.Coordinator()).process
+	isInReach := func(q *process) bool {
+		return q.alive && (q == p || coordinator != nil && (q == coordinator || coordinator.node.HasStreamWith(q.name)))
+	}
+	return slices.ContainsFunc(had, func(q *process) bool { return !q.alive }) && !slices.ContainsFunc(had, isInReach)
+}
+
+// excusesLateSave reports whether a save may be confirmed after the load of another holder.
+func (f *features) excusesLateSave(load call) bool {
+	return excuseSplit.If(f.mayHaveSplitSince(load.at))
+}
+
+// excusesLoss reports whether a load by p may lack the confirmed save last.
+func (f *features) excusesLoss(p *process, last call) bool {
+	if excuseSplit.If(f.mayHaveSplitSince(last.at)) {
+		return true
+	}
+	if f.profile.quorum {
+		return !f.hasFolders && excuseLostCopies.If(f.mayLackAll(p, last.copies))
+	}
+	if f.hasFolders && last.at < f.allDownAt { // the cluster has waited for all folders
+		return false
+	}
+
+	copies := 2
+	if !f.hasFolders && (last.alone || f.mixed) {
+		copies = 1
+	}
+	return excuseLostCopies.If(len(storing(last, f.processes())) == 0 && f.deaths()-last.deaths >= copies)
+}
