@@ -49,12 +49,13 @@ func (v Violation) classified() suite.Violation {
 	return suite.Rule{Kind: rule.Kind, Name: rule.Name}.Violationf("%s at %s: %s", v.ID, clock(v.At), v.Text)
 }
 
-// Check applies all rules to a journal.
+// Check applies all rules to a journal, or only those of safety if its story is aimed.
 func Check(j *Journal) []Violation {
 	c := &checker{evidence: newEvidence(j)}
 	for i, rule := range Rules {
-		c.rule = i + 1
-		rule.check(c)
+		if c.rule = i + 1; rule.Kind == suite.Safety || !j.Story.IsAimed {
+			rule.check(c)
+		}
 	}
 	return c.violations
 }

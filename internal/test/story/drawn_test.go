@@ -16,7 +16,8 @@ import (
 )
 
 var (
-	seeds         = flag.Uint64("seeds", suite.Seeds()/5, "how many stories to draw")
+	seeds         = flag.Uint64("seeds", suite.Seeds()*9/50, "how many stories to draw")
+	aimedSeeds    = flag.Uint64("aimed-seeds", suite.Seeds()/20, "how many stories to draw with aimed faults")
 	crowdSeeds    = flag.Uint64("crowd-seeds", suite.Seeds()/40, "how many stories to draw with standbys that rest")
 	embeddedSeeds = flag.Uint64("embedded-seeds", embeddedSeedCount(), "how many stories to draw for the embedded cluster")
 	firstSeed     = flag.Uint64("first-seed", suite.FirstSeed(), "the seed of the first story")
@@ -25,6 +26,11 @@ var (
 	onlyCrontabs  = flag.Bool("crontabs", false, "skip the seeds that have no crontab")
 	maxFailed     = flag.Int64("max-failed", 5, "stop after so many stories have broken a rule of safety")
 )
+
+func TestMain(m *testing.M) {
+	m.Run()
+	suite.PrintExcuses()
+}
 
 // embeddedSeedCount is low before the soak check, because a story takes about a second of CPU time.
 func embeddedSeedCount() uint64 {
@@ -35,6 +41,8 @@ func embeddedSeedCount() uint64 {
 }
 
 func TestDrawnStories(t *testing.T) { playSeeds(t, Draw, *seeds) }
+
+func TestDrawnAimedStories(t *testing.T) { playSeeds(t, DrawAimed, *aimedSeeds) }
 
 func TestDrawnCrowdStories(t *testing.T) {
 	played, rested := playSeeds(t, DrawCrowd, *crowdSeeds)

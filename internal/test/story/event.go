@@ -127,10 +127,12 @@ type CutOff struct {
 }
 
 func (a CutOff) do(w *world) {
-	p := w.replicas[a.Replica].current.Load()
-	if p == nil {
-		return
+	if p := w.replicas[a.Replica].current.Load(); p != nil {
+		a.separate(w, p)
 	}
+}
+
+func (a CutOff) separate(w *world, p *process) {
 	p.goOffline(a.For)
 	client := p.node.(*serverNode).client
 	if !a.OneWay {

@@ -43,6 +43,8 @@ type world struct {
 	marks    sync.Map       // see markOf
 	running  sync.WaitGroup // the supervisors, also those that are no longer listed
 
+	outage, request sync.WaitGroup // see Meanwhile
+
 	hasAccount atomic.Bool
 }
 
@@ -54,7 +56,9 @@ func (w *world) play(s Story) *Journal {
 
 	for _, event := range s.Events {
 		time.Sleep(event.After)
-		w.takeSnapshot()
+		if !s.IsAimed { // it would wait for the end of an outage
+			w.takeSnapshot()
+		}
 		time.Sleep(event.Aim.delay(now()))
 		synctest.Wait()
 
@@ -63,6 +67,8 @@ func (w *world) play(s Story) *Journal {
 		w.record(func(j *Journal) { j.Events = append(j.Events, Span{from, now()}) })
 	}
 
+	w.outage.Wait()
+	w.request.Wait()
 	from := now()
 	time.Sleep(s.Quiet)
 	w.takeSnapshot()

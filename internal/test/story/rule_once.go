@@ -1,9 +1,6 @@
 package story
 
 import (
-	"slices"
-	"time"
-
 	"highlander"
 	"highlander/cron"
 )
@@ -95,17 +92,9 @@ func (c onceRule) checkTimeToStop(child Child) {
 // checkDaemon checks that a daemon is gone before its lease is released.
 func (c onceRule) checkDaemon(run *Run) {
 	d := run.Daemon
-	if d.LeaseLost && (d.Cause == highlander.ErrShutdown || d.Cause == highlander.ErrMoved) && !c.isCutOff(run, d.To) {
+	if d.LeaseLost && (d.Cause == highlander.ErrShutdown || d.Cause == highlander.ErrMoved) && !c.excusesDaemon(run, d.To) {
 		c.failf(run.ID, d.To, "the daemon of run %d has outlasted its lease", run.Number)
 	}
-}
-
-// isCutOff reports whether an outage may have taken the lease of a run at t. An [Expire] is the
-// outage of highlandertest, and lasts until the lease has ended.
-func (c onceRule) isCutOff(run *Run, t time.Duration) bool {
-	return c.outageOf(run.Process, Span{t, t}) != nil || slices.ContainsFunc(c.Commands, func(command *Command) bool {
-		return command.Verb == Expire && command.ID == run.ID && command.contains(t)
-	})
 }
 
 // mayRepeat reports whether a tick may start again after some attempts.
@@ -117,11 +106,5 @@ func (c onceRule) mayRepeat(job Job, attempts []*Run, next *Run) bool {
 	if !job.Rerun || len(attempts)-len(filter(attempts, (*Run).isFailure)) > maxReruns {
 		return false
 	}
-	if previous.outcome() == cron.Interrupted {
-		return true
-	}
-
-	// The attempt has a result. It counts as interrupted only if a holder has waited for it in vain.
-	waited := c.cluster.Kind == InMemory || next.From >= previous.To+reportWait
-	return waited && next.From <= c.reportedBy(job, previous.Process, previous.To)
+	return previous.outcome() == cron.Interrupted || c.excusesRerun(job, previous, next)
 }

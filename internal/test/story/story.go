@@ -15,6 +15,7 @@ type Story struct {
 	Replicas []Replica     // started in this order, a moment apart
 	Events   []Event       // each begins after the one before it has ended
 	Quiet    time.Duration // after the last event
+	IsAimed  bool          // see DrawAimed
 }
 
 // Cluster says where the leases are kept.
