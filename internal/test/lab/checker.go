@@ -89,12 +89,12 @@ func Check(r Record) []Violation {
 	c.ledger()
 	switch {
 	case r.RidesOut:
-		c.overlaps(RuleCutOff, c.excusesOfRiders)
+		c.overlaps(RuleCutOff)
 		c.ridden()
 	case r.TTL > 0 || r.HasQuorum:
-		c.overlaps(RuleOne, func(*life) []Span { return c.excuses() })
+		c.overlaps(RuleOne)
 	default:
-		c.overlaps(RuleOverlap, func(*life) []Span { return c.excuses() })
+		c.overlaps(RuleOverlap)
 	}
 	c.tokens()
 	c.settled()
@@ -162,11 +162,10 @@ func (c *checker) ledger() {
 }
 
 // overlaps checks that a child ran beside an earlier one only with an excuse.
-func (c *checker) overlaps(rule suite.Rule, excuses func(later *life) []Span) {
+func (c *checker) overlaps(rule suite.Rule) {
 	for _, l := range c.children {
-		excused := excuses(l)
 		if span, ok := l.overlapped(c.End); ok {
-			if !covered(span, excused) {
+			if !c.excusesOverlap(l, span) {
 				c.report(rule, l.start.At, "%v ran beside %s for %v", name(l.start), l.other, span.length())
 			}
 			continue
@@ -176,55 +175,19 @@ func (c *checker) overlaps(rule suite.Rule, excuses func(later *life) []Span) {
 			if other == l || other.start.At > l.start.At || other.last <= l.start.At {
 				continue
 			}
-			if !covered(Span{l.start.At, min(l.last, other.last)}, excused) {
+			if !c.excusesOverlap(l, Span{l.start.At, min(l.last, other.last)}) {
 				c.report(rule, l.start.At, "%v had started %v before %v gave its last sign, and found the lock free", name(l.start), other.last-l.start.At, name(other.start))
 			}
 		}
 	}
 }
 
-// excuses are the times in which the embedded cluster may have two children: while
-// something is broken, and until the cluster has recovered. In a stall of the machine
-// every node is frozen, and with a quorum only that counts. On a server nothing counts.
-func (c *checker) excuses() []Span {
-	if c.TTL > 0 {
-		return nil
-	}
-	spans := slices.Clone(c.Stalls)
-	for _, f := range c.Faults {
-		if f.Kind.mayOverlap() && !c.HasQuorum {
-			spans = append(spans, f.Span)
-		}
-	}
-	return c.untilSettled(spans)
-}
-
-// untilSettled extends spans by the time to settle, and merges those that overlap then.
-func (c *checker) untilSettled(spans []Span) (merged []Span) {
-	slices.SortFunc(spans, func(a, b Span) int { return cmp.Compare(a.From, b.From) })
-	for _, s := range spans {
-		s = s.grow(c.settle(s.Until))
-		if n := len(merged); n > 0 && s.From <= merged[n-1].Until {
-			merged[n-1].Until = max(merged[n-1].Until, s.Until)
-		} else {
-			merged = append(merged, s)
-		}
-	}
-	return merged
-}
-
-func covered(s Span, by []Span) bool {
-	return slices.ContainsFunc(by, func(b Span) bool { return b.From <= s.From && s.Until <= b.Until })
-}
-
-// tokens checks that each new lease has a larger token. In the embedded cluster, the
-// sides of a netsplit do not know each other's tokens.
+// tokens checks that each new lease has a larger token.
 func (c *checker) tokens() {
-	excuses := c.excuses()
 	for i, l := range c.children[min(1, len(c.children)):] {
 		last := c.children[i].start
 		again := last.Node == l.start.Node && last.Token == l.start.Token // a restart under the same lease
-		if l.start.Token > last.Token || again || (Span{last.At, l.start.At}).meets(excuses) {
+		if l.start.Token > last.Token || again || c.excusesToken(l, Span{last.At, l.start.At}) {
 			continue
 		}
 		c.report(RuleTokens, l.start.At, "%v has token %d, and %v had %d before", name(l.start), l.start.Token, name(last), last.Token)

@@ -144,9 +144,18 @@ func (n *Node) endedByItself() string {
 	return n.current.How
 }
 
-// excused are the times in which a node may take another one for dead, as the machine
-// stood still a moment before.
-func excused(r Record) []Span { return (&checker{Record: r}).excuses() }
+// disturbedTimes returns the times in which a node may take another one for dead, because the machine stood still
+// a moment before.
+func disturbedTimes(r Record) []Span {
+	c := &checker{Record: r}
+	switch {
+	case r.TTL > 0:
+		return nil
+	case r.HasQuorum:
+		return c.untilSettled(slices.Clone(r.Stalls))
+	}
+	return c.splitTimes()
+}
 
 // settle waits until one child runs and all other nodes know where, and returns
 // its first line. It does so for some nodes if there are several clusters.
@@ -211,7 +220,7 @@ func (d *embeddedLab) lookOn(span time.Duration, children ...Line) {
 		for _, child := range children {
 			lives := slices.ContainsFunc(d.Running(), func(l Line) bool { return l.PID == child.PID })
 			switch {
-			case lives, (Span{now(), now()}).meets(excused(d.record(nil))):
+			case lives, (Span{now(), now()}).meets(disturbedTimes(d.record(nil))):
 			case len(d.Node(child).logged("highlander was frozen")) > 0:
 			case ended == 0:
 				ended = now()

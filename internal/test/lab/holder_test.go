@@ -71,7 +71,7 @@ func TestHandOverIsFastThoughTheReleaseIsLost(t *testing.T) {
 // machine stood still, that is no time.
 func gapLengths(r Record) (lengths []time.Duration) {
 	for _, g := range gaps(r) {
-		if !g.meets(excused(r)) {
+		if !g.meets(disturbedTimes(r)) {
 			lengths = append(lengths, g.length())
 		}
 	}
@@ -175,7 +175,7 @@ func TestIdleClusterHardlyUsesTheNetwork(t *testing.T) {
 			asked, dialed = names.Asked()-asked, d.Dials()-dialed
 			t.Logf("%d look-ups and %d dials in %v", asked, dialed, span)
 			r := d.end()
-			if (Span{begin, begin + span}).meets(excused(r)) {
+			if (Span{begin, begin + span}).meets(disturbedTimes(r)) {
 				return // nodes that took each other for dead had to meet again
 			}
 			// One a second from each of two nodes would be 30.

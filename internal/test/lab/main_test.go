@@ -24,6 +24,7 @@ func TestMain(m *testing.M) {
 	// With -race every child would sleep for a second before it exits.
 	os.Setenv("GORACE", os.Getenv("GORACE")+" atexit_sleep_ms=0")
 	code := m.Run()
+	suite.PrintExcuses()
 	for _, p := range []*program{highlander, etcd} {
 		os.RemoveAll(p.dir)
 	}
