@@ -64,9 +64,8 @@ type blindTake struct {
 // excuseOfTake returns why p, which takes an id, knows neither of its latest lease nor that the record of that
 // lease was lost. It returns nil if p has no such reason.
 func (w *world) excuseOfTake(p *process, lease Record) *suite.Excuse {
-	id := strings.TrimPrefix(lease.key, idPrefix)
 	var holders []*process
-	if q := w.ownerOf(lease.id.Holder); q != nil && q.has(id, w.now) {
+	if q := w.ownerOf(lease.id.Holder); q != nil && !w.hasEnded(q, lease) {
 		holders = append(holders, q)
 	}
 	l, writtenAt := w.losses[lease.key], w.takenAt[lease.key]
@@ -79,6 +78,13 @@ func (w *world) excuseOfTake(p *process, lease Record) *suite.Excuse {
 		return excuseClock
 	}
 	return nil
+}
+
+// hasEnded reports whether the lease that a record gives to p is over. It may not have begun yet.
+func (w *world) hasEnded(p *process, lease Record) bool {
+	id := strings.TrimPrefix(lease.key, idPrefix)
+	hasBegun := p.leases[id] != nil && p.leases[id].claim.token >= lease.id.Token
+	return p.gone || hasBegun && !p.has(id, w.now)
 }
 
 // excuseOfIgnorance returns why p has not waited for one of the nodes that could restore a lost record.
