@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"highlander/cron"
@@ -76,10 +77,11 @@ type Page struct {
 	stop    context.CancelFunc
 	looking sync.WaitGroup
 
+	looks atomic.Uint64 // how many looks at the cluster have begun
+
 	mu      sync.Mutex
 	message message
-	looked  time.Time // when the last look at the cluster ended
-	encoded []byte    // message as JSON, shared by the requests that waited for one look; nil until needed
+	encoded []byte // message as JSON, shared by the requests that waited for one look; nil until needed
 }
 
 // New returns a page that follows a source until Close.
@@ -140,20 +142,22 @@ func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (p *Page) look() {
 	ctx, cancel := context.WithTimeoutCause(p.ctx, lookWithin, fmt.Errorf("no answer within %v", lookWithin))
 	defer cancel()
+	p.looks.Add(1)
 	view, err := p.source(ctx)
-	p.looked = time.Now()
 	p.encoded = nil
 	if err != nil {
 		p.message.fail(err)
 		return
 	}
-	p.message.take(p.looked, view)
+	p.message.take(time.Now(), view)
 }
 
+// state answers with a look that began after the request, so that it shows the effect of a button. Requests that
+// wait together share that look.
 func (p *Page) state(w http.ResponseWriter, _ *http.Request) {
-	asked := time.Now()
+	before := p.looks.Load()
 	p.mu.Lock()
-	if p.looked.Before(asked) { // else the page has just looked for somebody else
+	if p.looks.Load() == before {
 		p.look()
 	}
 	if p.encoded == nil {

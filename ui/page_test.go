@@ -4,12 +4,14 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"highlander"
@@ -100,6 +102,18 @@ func followTakeOver(t *testing.T, wrap func(highlander.Cluster) highlander.Clust
 	if len(m.News) != lines || !strings.HasPrefix(m.News[0].Text, "mailer moved from a#1 to b#1") {
 		t.Errorf("after the take-over the news is %+v", m.News)
 	}
+}
+
+// The clock stands still, as that of Windows does for milliseconds.
+func TestEachAnswerComesFromALookThatBeganAfterTheRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var changes atomic.Int64
+		page := newPage(t, func(context.Context) (ui.View, error) { return ui.View{}, fmt.Errorf("change %d", changes.Load()) }, ui.Options{})
+		for range 2 {
+			synctest.Wait()
+			expectJSON(t, page, fmt.Sprint("change ", changes.Add(1)))
+		}
+	})
 }
 
 func TestTwoHoldersAreNews(t *testing.T) {
