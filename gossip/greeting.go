@@ -219,6 +219,4 @@ func (c *Cluster) checkGreeting(g greeting) error {
 	return nil
 }
 
-func isConnRefused(err error) bool {
-	return isErrno(err, syscall.ECONNREFUSED, 10061) || errors.Is(err, syscall.Errno(10054)) // 10054: a refused packet on Windows
-}
+func isConnRefused(err error) bool { return isErrno(err, syscall.ECONNREFUSED, 10061) }

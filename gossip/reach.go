@@ -149,6 +149,8 @@ func (c *Cluster) seemsEnded(node coordinator.Peer) bool {
 
 // refusesPackets reports whether the port of a node that has refused a stream refuses packets, too.
 // Otherwise a firewall rejects only its streams, and the node answers a ping, unless packets are lost.
+//
+// On Windows it always returns false, because Go turns off the reports of refused packets (SIO_UDP_CONNRESET).
 func (c *Cluster) refusesPackets(node coordinator.Peer) bool {
 	conn, err := c.cfg.Port.dialUDP(c.ctx, "udp", node.Addr)
 	if err != nil {
