@@ -5,7 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"highlander/cmd/highlander/internal/cli/demo"
+	"highlander/cmd/highlander/internal/node"
+	"highlander/internal/demo"
 )
 
 func newDemoCommand() *cobra.Command {
@@ -32,7 +33,13 @@ yourself. They then run two workers and a job that is due every three seconds.`,
 			return err
 		}
 		if *onPage || cmd.Flags().Changed("http") || len(hosts.allowed) > 0 {
-			return untilSignal(cmd.Context(), func(ctx context.Context) error { return demo.PlayOnPage(ctx, *addr, hosts.allowed, cmd.OutOrStdout()) })
+			return untilSignal(cmd.Context(), func(ctx context.Context) error {
+				ln, err := node.ListenHTTP(ctx, *addr)
+				if err != nil {
+					return err
+				}
+				return demo.PlayOnPage(ctx, ln, hosts.allowed, cmd.OutOrStdout())
+			})
 		}
 		return untilSignal(cmd.Context(), func(ctx context.Context) error { return demo.Play(ctx, cmd.OutOrStdout()) })
 	}

@@ -10,6 +10,7 @@ import (
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cron"
 	"highlander/internal/base/async"
+	"highlander/internal/connect/httpserver"
 	"highlander/ui"
 )
 
@@ -64,7 +65,7 @@ proxy in front of it. Each press is logged on standard error with its sender.`,
 				return err
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "http://%s/\n", ln.Addr())
-			return node.ServeHTTP(ctx, ln, page, hosts.allowed)
+			return httpserver.Serve(ctx, ln, page, hosts.allowed)
 		})
 	}
 	return cmd

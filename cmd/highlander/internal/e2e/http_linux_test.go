@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"highlander/cmd/highlander/internal/node"
+	"highlander/internal/connect/httpserver"
 	"highlander/internal/test/suite"
 )
 
@@ -58,7 +58,7 @@ func TestIdleConnectionsStarveNeitherTheNodeNorItsProbes(t *testing.T) {
 		}
 		files, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", holder.cmd.Process.Pid))
 		must(t, err)
-		if len(files) > 2*node.MaxConnections {
+		if len(files) > 2*httpserver.MaxConnections {
 			t.Errorf("beside %s connections the node has %d open files", kind, len(files))
 		}
 	}
@@ -81,14 +81,14 @@ func TestLargeRequestsAreRefusedInOneLine(t *testing.T) {
 
 	// The bodies are never completed, so the answers cannot have waited for them.
 	const post = "POST /api/move HTTP/1.1\r\nHost: localhost\r\nContent-Type: multipart/form-data; boundary=b\r\n"
-	upload := "--b\r\nContent-Disposition: form-data; name=f; filename=f\r\n\r\n" + strings.Repeat("x", 20*node.MaxBodySize)
+	upload := "--b\r\nContent-Disposition: form-data; name=f; filename=f\r\n\r\n" + strings.Repeat("x", 20*httpserver.MaxBodySize)
 	for name, test := range map[string]struct {
 		request string
 		want    int
 	}{
 		"upload":         {post + "Content-Length: 200000000\r\n\r\n", http.StatusRequestEntityTooLarge},
 		"chunked upload": {post + "Transfer-Encoding: chunked\r\n\r\nbebc200\r\n" + upload, http.StatusRequestEntityTooLarge},
-		"header":         {"GET / HTTP/1.1\r\nCookie: " + strings.Repeat("x", 2*node.MaxHeaderSize), http.StatusRequestHeaderFieldsTooLarge},
+		"header":         {"GET / HTTP/1.1\r\nCookie: " + strings.Repeat("x", 2*httpserver.MaxHeaderSize), http.StatusRequestHeaderFieldsTooLarge},
 	} {
 		status, body := exchange(t, addr, test.request)
 		if line := strings.TrimSpace(body); status != test.want || line == "" || strings.Contains(line, "\n") {

@@ -20,6 +20,7 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
+	"highlander/internal/connect/httpserver"
 	"highlander/internal/hooks"
 )
 
@@ -123,7 +124,7 @@ func (n *Node) servePages(ctx context.Context) error {
 	n.pages = &httpPages{Cluster: n.cfg.Cluster.Name(), Leader: n.cfg.Leader}
 	n.cfg.Log.Info("serving the page of the cluster", "url", "http://"+ln.Addr().String()+"/")
 	n.Go(func(ctx context.Context) {
-		if err := ServeHTTP(ctx, ln, n.pages, n.cfg.AllowHosts); err != nil {
+		if err := httpserver.Serve(ctx, ln, n.pages, n.cfg.AllowHosts); err != nil {
 			n.cfg.Log.Error("the page of the cluster is not served any more", "error", err)
 		}
 	})

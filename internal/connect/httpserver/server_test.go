@@ -1,4 +1,4 @@
-package node
+package httpserver
 
 import (
 	"net/http"
@@ -37,28 +37,12 @@ func TestPageIsRefusedToOtherNames(t *testing.T) {
 
 func TestAllowedNamesLimitEveryPort(t *testing.T) {
 	for _, loopback := range []bool{true, false} {
-		port := refuseRebinding(http.HandlerFunc(joining), []string{"ops.example"}, loopback)
+		port := refuseRebinding(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), []string{"ops.example"}, loopback)
 		for host, want := range map[string]int{"ops.example": 200, "10.0.0.5:7980": 200, "other.example": 403} {
 			answer := httptest.NewRecorder()
 			port.ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "http://"+host+"/healthz", nil))
 			if answer.Code != want {
 				t.Errorf("loopback %v: %s gets %d, want %d", loopback, host, answer.Code, want)
-			}
-		}
-	}
-}
-
-func TestOrdinaryFormsOfAnHTTPAddress(t *testing.T) {
-	for want, forms := range map[string][]string{
-		"127.0.0.1:7980": {"7980", " 7980\n", `"7980"`, "127.0.0.1", "'127.0.0.1:7980'", "http://127.0.0.1:7980/", "HTTP://127.0.0.1:7980", "127.0.0.1:7980/"},
-		"127.0.0.1:0":    {"0"},
-		":8080":          {":8080", "*:8080", "http://:8080"},
-		"localhost:7980": {"localhost", "localhost:7980"},
-		"[::1]:7980":     {"[::1]", "[::1]:7980", "http://[::1]:7980"},
-	} {
-		for _, form := range forms {
-			if got, err := parseHTTPAddress(form); got != want || err != nil {
-				t.Errorf("%q gives %q, %v; want %q", form, got, err, want)
 			}
 		}
 	}

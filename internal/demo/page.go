@@ -5,13 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"slices"
 	"sync"
 	"time"
 
 	"highlander"
-	"highlander/cmd/highlander/internal/node"
 	"highlander/cron"
+	"highlander/internal/connect/httpserver"
 	"highlander/internal/fleet"
 	"highlander/ui"
 )
@@ -46,12 +47,8 @@ var actions = map[string][]string{
 
 var errNoNodeAnswers = errors.New("wake or heal a node first")
 
-// PlayOnPage serves the page until ctx ends.
-func PlayOnPage(ctx context.Context, addr string, allowHosts []string, out io.Writer) error {
-	ln, err := node.ListenHTTP(ctx, addr)
-	if err != nil {
-		return err
-	}
+// PlayOnPage serves the page until ctx ends, and closes ln.
+func PlayOnPage(ctx context.Context, ln net.Listener, allowHosts []string, out io.Writer) error {
 	defer ln.Close()
 	s := &pageDemo{
 		ids:     []string{"mailer", "report", "cleanup"},
@@ -67,7 +64,7 @@ func PlayOnPage(ctx context.Context, addr string, allowHosts []string, out io.Wr
 	page := ui.New(s.look, ui.Options{Title: "There can be only one", Jobs: jobs, Act: s.act, AllowHosts: allowHosts})
 	defer page.Close()
 	fmt.Fprintf(out, "Open http://%s/ and kill something. Ctrl-C ends it.\n", ln.Addr())
-	return node.ServeHTTP(ctx, ln, page, allowHosts)
+	return httpserver.Serve(ctx, ln, page, allowHosts)
 }
 
 // begin starts the nodes, and has each run one of the ids.
