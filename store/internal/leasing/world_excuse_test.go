@@ -61,9 +61,9 @@ type blindTake struct {
 	excuse *suite.Excuse
 }
 
-// excuseOfTake returns why p, which takes an id, knows neither of its latest lease nor that the record of that
+// excuseOfTake returns why p, which takes an id with a token, knows neither of its latest lease nor that the record of that
 // lease was lost. It returns nil if p has no such reason.
-func (w *world) excuseOfTake(p *process, lease Record) *suite.Excuse {
+func (w *world) excuseOfTake(p *process, token uint64, lease Record) *suite.Excuse {
 	var holders []*process
 	if q := w.ownerOf(lease.id.Holder); q != nil && !w.hasEnded(q, lease) {
 		holders = append(holders, q)
@@ -74,7 +74,8 @@ func (w *world) excuseOfTake(p *process, lease Record) *suite.Excuse {
 	}
 
 	// Nobody restores the record of a lease that has ended, so only the time of day makes the next token higher.
-	if len(holders) == 0 && l != (loss{}) && w.now-writtenAt < maxClockOffset {
+	behind := time.Duration(int64(lease.id.Token-token)) * time.Millisecond
+	if maxDrift := w.now / 50; len(holders) == 0 && l != (loss{}) && behind >= 0 && behind <= maxClockOffset+maxDrift {
 		return excuseClock
 	}
 	return nil
