@@ -21,6 +21,7 @@ type checkpointChecker struct {
 	loaded         map[slotOfID]save // the token of the latest holder that has loaded, and the number that it got
 	calls          map[call]checkpointCall
 	stored         map[string]save        // by key, the newest save that the server has had
+	topWriter      map[string]uint64      // by key, the highest token that the server has had
 	lost           map[slotOfID]lostSaves // the last saves that a holder has replaced, with an excuse
 	superseded     map[save]*suite.Excuse // see noteSupersededSave
 
@@ -80,6 +81,7 @@ func (w *world) useCheckpoint(p *process, c *claim, maySave bool) {
 	if k.calls == nil {
 		*k = checkpointChecker{saves: []save{{}}, savedIn: []slotOfID{{}}, confirmed: map[slotOfID]save{}, loaded: map[slotOfID]save{}, calls: map[call]checkpointCall{}}
 		k.roots, k.loadedRoot, k.oldestRoot = []uint64{0}, map[slotOfClaim]uint64{}, map[keyOnNode]uint64{}
+		k.topWriter = map[string]uint64{}
 		k.stored, k.lost, k.superseded = map[string]save{}, map[slotOfID]lostSaves{}, map[save]*suite.Excuse{}
 	}
 	w.input(p, w.upTo(2*time.Second), func() {
@@ -136,6 +138,9 @@ func (w *world) completed(p *process, done Completion) {
 	if started.save == (save{}) {
 		number, _ := strconv.Atoi(string(done.Data))
 		w.say(p, "loads", number, "of", id)
+		if k.topWriter[checkpointKey(started.claim.id.key, started.slot)] < token {
+			w.breaks(ruleNoLateSave, id, " is loaded, and a write of an earlier holder can still succeed")
+		}
 		if number != 0 && k.savedIn[number] != id {
 			w.breaks(ruleSlots, id, " has ", number, " of ", k.savedIn[number])
 		}
@@ -192,9 +197,7 @@ func (k *checkpointChecker) saveIn(r Record) save {
 func (w *world) noteCheckpointWrite(p *process, r Record) {
 	k := &w.checkpoints
 	written, newest := k.saveIn(r), k.stored[r.key]
-	if id := k.savedIn[written.number]; r.checkpoint.Writer < k.loaded[id].token && !w.losesWrites() {
-		w.breaks(ruleNoLateSave, id, " gets save ", written.number, " after the next holder has loaded")
-	}
+	k.topWriter[r.key] = max(k.topWriter[r.key], r.checkpoint.Writer)
 	if !written.isBefore(newest) {
 		k.stored[r.key] = written
 		delete(w.losses, r.key)

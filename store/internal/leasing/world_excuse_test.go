@@ -38,9 +38,10 @@ func (w *world) noteLoss(key string, cause loss) {
 	w.losses[key] = l
 }
 
-// excusesLateStop reports whether a child may be running after the end of its lease.
-func (p *process) excusesLateStop(end Instant) bool {
-	return excuseFrozen.If(p.wokeAt != 0 && p.clock(p.wokeAt) > end.Add(-p.config.TTL))
+// excusesLateStop reports whether the child of a claim may be running after the end of its lease, because p was
+// frozen when it should have told the child to stop.
+func (p *process) excusesLateStop(c *claim, end Instant) bool {
+	return excuseFrozen.If(p.wokeAt != 0 && p.clock(p.wokeAt) > stopAt(end, c.StopWithin))
 }
 
 // excusesOverlap reports whether p and q may both have a lease of id.
@@ -64,18 +65,14 @@ type blindTake struct {
 // excuseOfTake returns why p, which takes an id with a token, knows neither of its latest lease nor that the record of that
 // lease was lost. It returns nil if p has no such reason.
 func (w *world) excuseOfTake(p *process, token uint64, lease Record) *suite.Excuse {
-	var holders []*process
+	l := w.losses[lease.key]
 	if q := w.ownerOf(lease.id.Holder); q != nil && !w.hasEnded(q, lease) {
-		holders = append(holders, q)
-	}
-	l, writtenAt := w.losses[lease.key], w.takenAt[lease.key]
-	if excuse := w.excuseOfIgnorance(p, l, writtenAt, holders); excuse != nil {
-		return excuse
+		return w.excuseOfIgnorance(p, l, w.takenAt[lease.key], []*process{q})
 	}
 
 	// Nobody restores the record of a lease that has ended, so only the time of day makes the next token higher.
 	behind := time.Duration(int64(lease.id.Token-token)) * time.Millisecond
-	if maxDrift := w.now / 50; len(holders) == 0 && l != (loss{}) && behind >= 0 && behind <= maxClockOffset+maxDrift {
+	if maxDrift := w.now / 50; l != (loss{}) && behind >= 0 && behind <= maxClockOffset+maxDrift {
 		return excuseClock
 	}
 	return nil
@@ -90,14 +87,14 @@ func (w *world) hasEnded(p *process, lease Record) bool {
 
 // excuseOfIgnorance returns why p has not waited for one of the nodes that could restore a lost record.
 func (w *world) excuseOfIgnorance(p *process, l loss, writtenAt time.Duration, restorers []*process) *suite.Excuse {
-	isKnown := func(q *process) bool { return p.sawKey[q.own.current.key] }
+	isKnown := func(q *process) bool { return p.knewKey[q.own.current.key] }
 	isPrompt := func(q *process) bool { return !q.watchHangs && q.hinderedUntil < l.at+watchPause/2 }
 	switch {
-	case l.byServer && (p.first > l.primary || len(restorers) > 0 && !slices.ContainsFunc(restorers, isKnown)):
+	case l.byServer && (p.first > l.primary || !slices.ContainsFunc(restorers, isKnown)):
 		return excuseNewcomer
 	case l.byRestore && p.sawSetBackOn != w.primary:
 		return excuseRestore
-	case l.byHand && len(restorers) > 0 && (w.now-writtenAt < 2*p.poll || !slices.ContainsFunc(restorers, isPrompt)):
+	case l.byHand && (w.now-writtenAt < 2*p.poll || !slices.ContainsFunc(restorers, isPrompt)):
 		return excuseEdit
 	}
 	return nil
@@ -112,12 +109,14 @@ func (w *world) excuseOfFence(p *process, key string, s save) *suite.Excuse {
 	}
 	copies := slices.DeleteFunc(slices.Clone(w.nodes), func(q *process) bool { return q.dead || !q.HasSession() || q.savesSeen[key].isBefore(s) })
 
-	// A roll call waits for a silent node only for a TTL, and an edit causes none.
+	// A roll call waits for a silent node only for a TTL.
 	isPrompt := func(q *process) bool { return q.hinderedUntil < l.at+q.config.TTL/2 }
 	if !slices.ContainsFunc(copies, isPrompt) {
 		return excuseNoCopy
 	}
-	if l.byHand {
+
+	// An edit causes no roll call, and a resting node waits up to TTL/8 for its turn to restore the record.
+	if l.byHand && w.now-l.at < watchPause+worldTTL/8 {
 		return excuseEdit
 	}
 	return w.excuseOfIgnorance(p, l, l.at, copies)

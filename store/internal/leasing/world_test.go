@@ -110,6 +110,7 @@ type process struct {
 	polled         map[string]Record // what its last poll has read
 	seen           map[string]uint64 // the highest token that it was told of, by id and holder
 	sawKey         map[string]bool   // the records that its watch has reported
+	knewKey        map[string]bool   // those up to its first snapshot of the current primary
 	beats          map[string]uint64 // by session, the beat that its watch has reported last
 	sawSetBackOn   int               // the last primary on which it saw a beat go back
 	savesSeen      map[string]save   // by key, the newest save that its watch has reported
@@ -464,7 +465,7 @@ func (w *world) granted(p *process, c *claim) {
 func (w *world) returns(p *process, c *claim, after time.Duration) {
 	w.input(p, after, func() {
 		if c.id.lease == c {
-			if end := cmp.Or(p.leases[c.ID].end, p.end); p.clock(w.now) > end && !p.excusesLateStop(end) {
+			if end := cmp.Or(p.leases[c.ID].end, p.end); p.clock(w.now) > end && !p.excusesLateStop(c, end) {
 				w.breaks(ruleOneChild, "the child outlives the lease of ", c.ID)
 			}
 			w.say(p, "has stopped", c.ID)
@@ -547,7 +548,7 @@ func (w *world) look() {
 func (w *world) send(p *process, r Record) {
 	primary := p.primary
 	if p.mute || w.down || w.now < w.calm && w.Float64() < w.lost {
-		p.hinder(w.now)
+		p.hinder(w.now + writeTimeout(p.config.TTL))
 		return
 	}
 	w.after(w.hinderIfLate(p, max(w.delay()+w.queueTime(), p.writesWaitUntil-w.now)), func() {
@@ -724,6 +725,7 @@ func (w *world) news(p *process, all, forgot bool, records []Record) {
 		if p.watch != watch {
 			return
 		}
+		isNewPrimary := p.primary != primary
 		if p.primary = primary; p.first < 0 {
 			p.first = primary
 		}
@@ -735,6 +737,9 @@ func (w *world) news(p *process, all, forgot bool, records []Record) {
 			p.beats[r.key] = r.session.Beat
 			p.seen[r.key+r.id.Holder] = max(p.seen[r.key+r.id.Holder], r.id.Token)
 			w.noteCheckpoint(p, r)
+		}
+		if isNewPrimary {
+			p.knewKey = maps.Clone(p.sawKey)
 		}
 		changes := Changes{All: all, Forgot: forgot, Delay: p.poll, Records: records}
 		if w.proof {
