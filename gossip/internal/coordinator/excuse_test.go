@@ -11,7 +11,7 @@ import (
 // whole and no node is given up, so the excuses for a netsplit do not apply there.
 var (
 	excuseFrozen     = suite.NewExcuse("frozen child")
-	excuseSplit      = suite.NewExcuse("netsplit without a quorum")
+	excuseSplit      = suite.NewExcuse("no quorum")
 	excuseLostToken  = suite.NewExcuse("forgotten token")
 	excuseLostCopies = suite.NewExcuse("no copy within reach")
 )
@@ -35,26 +35,35 @@ func (r *run) excusesOverlap(id string, others []*process) bool {
 	return excuseFrozen.If(!slices.ContainsFunc(others, func(q *process) bool { return r.now < r.expiry(q, q.wants[id].number) }))
 }
 
-// excusesToken reports whether p may be granted a token that is not the highest of its id. others are the
-// processes that hold the id too.
-func (r *run) excusesToken(p *process, id string, others []*process) bool {
-	if !r.profile.quorum && excuseSplit.If(len(others) > 0 || len(p.sees) == 0 || r.mayHaveSplitSince(r.now)) {
+// excusesToken reports whether p may be granted a token that is not the highest of its id.
+func (r *run) excusesToken(p *process, id string) bool {
+	if excuseSplit.If(r.mayHaveSplitSince(r.now)) {
 		return true
 	}
-	return r.profile.quorum && excuseLostToken.If(r.mayLackAll(p, r.witnesses[id]))
+	if r.profile.quorum {
+		return r.excusesForgottenToken(p, id, r.mayLackAll(p, r.witnesses[id]))
+	}
+	return r.excusesForgottenToken(p, id, len(p.sees) == 0)
 }
 
-// excusesFreshStart reports whether the tokens of an id may begin anew, because all nodes have ended since its
-// last grant.
-func (r *run) excusesFreshStart(id string) bool {
+// excusesFreshStart reports whether the tokens of an id may begin anew on p, because all nodes have ended since
+// its last grant.
+func (r *run) excusesFreshStart(p *process, id string) bool {
 	witnesses, wasGranted := r.witnesses[id]
-	return excuseLostToken.If(wasGranted && witnesses == nil)
+	return r.excusesForgottenToken(p, id, wasGranted && witnesses == nil)
 }
 
-// excusesLastToken reports whether the last holder of an id may have a token that is not the highest. All nodes
+// excusesLastToken reports whether the last holder of an id may have a token that is not the highest. The nodes
 // that knew a higher token may have ended on the other side of a split.
 func (r *run) excusesLastToken(id string) bool {
-	return excuseLostToken.If(slices.ContainsFunc(r.witnesses[id], func(q *process) bool { return !q.alive }))
+	isAlive := func(q *process) bool { return q.alive }
+	return excuseLostToken.If(len(r.witnesses[id]) > 0 && !slices.ContainsFunc(r.witnesses[id], isAlive))
+}
+
+// excusesForgottenToken reports whether nothing keeps p's token above the highest of an id. If that is forgotten,
+// the time of day still does.
+func (r *run) excusesForgottenToken(p *process, id string, isForgotten bool) bool {
+	return excuseLostToken.If(isForgotten && uint64(p.host.skew+r.now) <= r.top[id])
 }
 
 // mayLackAll reports whether the cluster of p may lack all the processes that had something: some of them have

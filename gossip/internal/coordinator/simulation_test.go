@@ -287,9 +287,9 @@ func (r *run) granted(p *process, c Claim) {
 	}
 	others := slices.DeleteFunc(r.holders(c.ID), func(q *process) bool { return q == p })
 	r.logf("%s has %s, token %d, beside %s", p.name, c.ID, c.Token, names(others))
-	if c.Token > r.top[c.ID] || r.excusesFreshStart(c.ID) {
+	if c.Token > r.top[c.ID] || r.excusesFreshStart(p, c.ID) {
 		r.top[c.ID], r.witnesses[c.ID] = c.Token, []*process{p, cmp.Or(r.hostOf(p.node.Coordinator()).process, p)}
-	} else if !r.excusesToken(p, c.ID, others) {
+	} else if !r.excusesToken(p, c.ID) {
 		r.violation(ruleTokens, "%s has %s with token %d after %d", p.name, c.ID, c.Token, r.top[c.ID])
 	}
 	l.token = c.Token
