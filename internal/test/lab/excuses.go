@@ -11,7 +11,7 @@ import (
 
 // This file has all that excuses a second child or a falling token.
 var (
-	excuseSplit = suite.NewExcuse("netsplit without a quorum")
+	excuseSplit = suite.NewExcuse("no quorum")
 	excuseRider = suite.NewExcuse("cut-off rider")
 )
 
@@ -56,7 +56,7 @@ func (c *checker) splitTimes() []Span {
 // were cut off from the server. Such a node learns of its successor from the server, so an outage
 // prolongs its excuse.
 func (c *checker) ridingTimes(later *life) []Span {
-	spans := slices.Clone(c.Stalls)
+	var spans []Span
 	faults := slices.SortedFunc(slices.Values(c.Faults), byBeginning)
 	for _, l := range c.children {
 		// Its grandchildren may keep the lock for a moment.

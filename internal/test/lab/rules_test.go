@@ -278,6 +278,7 @@ func TestCheckRejectsWhatIsWrong(t *testing.T) {
 			5.3 dead n3#c 300 9`, RuleOne},
 		{"on a server, two during a split", server, twoChildren + "fault 20-30 split n1 | n2 n3", RuleOne},
 		{"with a quorum, two during a split", withQuorum, twoChildren + "fault 20-30 split n1 | n2 n3", RuleOne},
+		{"with ride-out, two after a stall of the machine", ridingOut, twoChildren + "stall 22.5-22.75", RuleCutOff},
 		{"with a quorum, two after a stall of the machine", withQuorum, twoChildren + "stall 22.7-23", RuleOne},
 		{"with a quorum, two after all other nodes were replaced", withQuorum, twoChildren + `
 			fault 20-30 freeze n1
