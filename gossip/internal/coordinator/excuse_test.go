@@ -17,7 +17,6 @@ var (
 )
 
 // calm reports whether all nodes have reached each other for long enough to have merged.
-func (r *run) calm() bool { return r.isCalmSince(r.now) }
 
 func (r *run) isCalmSince(t time.Duration) bool { return r.whole >= 0 && t-r.whole > 3*sec }
 
