@@ -27,6 +27,7 @@ type follower struct {
 	uploaded   bool          // the peer has sent all its checkpoints
 	named      []Peer        // the nodes that the peer named in its last Hello; see Node.possibleHolders
 	helloAt    time.Duration // when the peer sent that Hello
+	helloClock int64         // the same in the peer's cluster time, which never goes back
 
 	// stoppedLastAt is zero unless the peer has started on the state folder of the node that stopped last when
 	// the whole cluster stopped. Such a folder lists no other folders. stoppedLastAt is then the folder's
@@ -92,7 +93,9 @@ func (f *follower) setHint(text string) (changed bool) {
 	return changed
 }
 
-func (f *follower) noteHello(named []Peer, sentAt time.Duration) { f.named, f.helloAt = named, sentAt }
+func (f *follower) noteHello(m Message, clk clock) {
+	f.named, f.helloAt, f.helloClock = m.Peers, clk.toLocal(m.Clock), m.Clock
+}
 
 func (f *follower) hasNamed(name string) bool {
 	return slices.ContainsFunc(f.named, func(q Peer) bool { return q.Name == name })

@@ -468,3 +468,20 @@ func TestHolderOfTheLargerSideStaysThoughItWasNeverMissed(t *testing.T) {
 		t.Error("a has kept the id, though b and c stand behind b")
 	}
 }
+
+// TCP can deliver the Hello of a stream that the follower has given up after the Hello of its next stream.
+func TestLateHelloOfAnEarlierStreamDoesNotFreeALease(t *testing.T) {
+	s, nodes := settledCluster(newScenario(t, 2), 2)
+	coordinator, holder := nodes[0], nodes[1]
+	late := Message{Hello: &Hello{From: holder.node.members.self.Peer}, Clock: holder.node.Clock()}
+	var earlier Stream
+	coordinator.input(func() { earlier = coordinator.node.Accept() })
+
+	s.pass(moment)
+	holder.input(holder.node.disconnect)
+	s.wantInTurn(holder, coordinator)
+	s.runsOn(holder)
+
+	coordinator.input(func() { coordinator.node.Receive(earlier, late) })
+	s.runsOn(holder)
+}

@@ -120,7 +120,7 @@ func TestHelloFromAnotherGroupMeansThatThereWasARival(t *testing.T) {
 	s := newNetsplit(t, 3, 2, 1)
 	coordinator, follower := s.nodes[0].node, s.nodes[1].node.members.self.Peer
 	for _, group := range []string{"", s.nodes[0].name, "a coordinator of release 0.7"} {
-		coordinator.Receive(coordinator.Accept(), Message{Hello: &Hello{From: follower, Group: group}})
+		coordinator.Receive(coordinator.Accept(), Message{Hello: &Hello{From: follower, Group: group}, Clock: coordinator.Clock()})
 		if want := group == "" || group == s.nodes[0].name; coordinator.outsiders.isSole() != want {
 			t.Errorf("after a Hello from the group %q, isSole is %t", group, !want)
 		}
