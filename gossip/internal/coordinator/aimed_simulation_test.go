@@ -106,7 +106,7 @@ func newAimedRun(p aim, seed uint64) *aimedRun {
 	r.stopWithin = []time.Duration{2 * sec, 5 * sec}[seed%2]
 	r.world.patience = []time.Duration{6 * sec, 30 * sec}[seed/2%2] // the command's, and Go's
 	r.world.quorum, r.world.proxy, r.world.ports, r.hostNames = p.machines/2+1, p.proxied, ports, ports > 0
-	r.onLapse, r.onReady = a.stopAtExpiry, a.observe
+	r.onLapse, r.onReady, r.onAccept = a.stopAtExpiry, a.observe, a.observeStream
 	if p.saves {
 		r.ids = r.ids[:2]
 		withFeatures(r, seed).hasFolders, r.onReady = p.folders, a.observeCalls
@@ -284,6 +284,24 @@ func (a *aimedRun) observeCalls(p *process, r Ready) {
 	case (len(r.Results) > 0 || r.Write != nil) && a.oneIn(16):
 		a.strike(p.host)
 	}
+}
+
+// observeStream may delay the Hello of a new stream, which its follower gives up in the meantime.
+func (a *aimedRun) observeStream(accepted *end) {
+	if a.swings || a.isOver() || !a.oneIn(8) {
+		return
+	}
+	a.holdBack(accepted)
+	e, p := accepted.other, accepted.other.owner
+	a.after(a.soon(), func() {
+		p.run(func() {
+			if !e.closed {
+				e.close()
+				p.input(func() { p.node.Closed(e.stream) })
+				a.releaseSome(accepted.owner.host)
+			}
+		})
+	})
 }
 
 // changeSides has the process on h give up its ids in some way, and takes its machine to the other side.

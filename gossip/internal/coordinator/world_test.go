@@ -40,6 +40,7 @@ type world struct {
 
 	hostNames bool                      // nodes are named after their hosts
 	onReady   func(p *process, r Ready) // may be nil
+	onAccept  func(*end)                // called with the end that has accepted a stream, before a message arrives
 	onStart   func(p *process)          // before its first input; may be nil
 }
 
@@ -337,6 +338,9 @@ func (p *process) dial(d Dial) {
 			mine.other.accepted = true
 		})
 		mine.other.accepted = mine.other.accepted || !q.exhausted
+		if w.onAccept != nil {
+			w.onAccept(mine.other)
+		}
 		for range mine.queue {
 			w.after(w.delay(), mine.arrive)
 		}
