@@ -135,7 +135,7 @@ type Contacts struct {
 
 	// CompleteSince is the cluster time since which the sender's side has known every node that could still
 	// extend its leases. Before that time, an unknown node may have reached a quorum on the other side of a
-	// netsplit. CompleteSince is zero unless the sender's side is settled (see outsiders).
+	// netsplit. Only the sole coordinator sets it, or any node of release 0.6 or 0.7.
 	CompleteSince int64
 }
 

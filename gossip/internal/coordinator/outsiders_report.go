@@ -16,7 +16,7 @@ func (out *outsiders) report(m *members, q *quorum, clk clock) *Contacts {
 			Shun: isInTheWay && m.isCoordinator() && q.isReached(),
 		})
 	}
-	if out.isSettled(clk.now) && q.sustainsLeases() {
+	if out.isSole() {
 		r.CompleteSince = clk.toCluster(out.completeSince)
 	}
 	return r
@@ -25,25 +25,30 @@ func (out *outsiders) report(m *members, q *quorum, clk clock) *Contacts {
 // mergeReport merges msg.Contacts, the report of another node. Each node that it names becomes an outsider,
 // except for members and for nodes that are known to have ended.
 func (out *outsiders) mergeReport(msg Message, m *members, clk clock) {
-	r := msg.Contacts
-	for _, c := range r.Nodes {
+	for _, c := range msg.Contacts.Nodes {
 		if !m.accountsFor(c.Name, c.Addr) {
 			out.noteContact(out.getOrAdd(c.Name, c.Addr, clk.now), clk.toLocal(c.At), c.HasLapsed)
 		}
 	}
+}
 
-	// The sender is settled. A node that has just started may need a moment to reach its own quorum, which then
-	// keeps it settled.
-	if until := clk.toLocal(msg.Clock) + out.margin(); r.CompleteSince != 0 && !out.isSettled(clk.now) {
-		out.completeSince, out.settledUntil = clk.toLocal(r.CompleteSince), until
-	} else if r.CompleteSince != 0 {
-		out.completeSince = min(out.completeSince, clk.toLocal(r.CompleteSince))
+// inherit makes a follower settled, after a report of the sole coordinator that was sent at the given time.
+func (out *outsiders) inherit(completeSince, sentAt, now time.Duration) {
+	out.mayLackAnnouncement = false
+	if out.isSettled(now) {
+		out.completeSince = min(out.completeSince, completeSince)
+		return
 	}
+	// A node that has just started may need a moment to reach its own quorum, which then keeps it settled.
+	out.completeSince, out.settledUntil = completeSince, sentAt+out.margin()
 }
 
 // receiveFromCoordinator applies msg.Contacts on a follower.
 func (out *outsiders) receiveFromCoordinator(msg Message, m *members, clk clock) {
 	out.mergeReport(msg, m, clk)
+	if since := msg.Contacts.CompleteSince; since != 0 {
+		out.inherit(clk.toLocal(since), clk.toLocal(msg.Clock), clk.now)
+	}
 
 	// The report omits an outsider that the coordinator has not timed out. That outsider may still have a quorum,
 	// so its hasLapsed becomes false.

@@ -234,7 +234,7 @@ func TestSideIsSettledUntilANodeGoesMissingOrTheQuorumEnds(t *testing.T) {
 		"with a missing node": {quorumUntil: 14 * sec, isMissing: true, want: longAgo},
 	} {
 		out := newOutsiders(PeerTimeout)
-		if out.mergeReport(report, &m, clk); c.isMissing {
+		if out.receiveFromCoordinator(report, &m, clk); c.isMissing {
 			out.add(newPeer(Peer{Name: "other"}, 0), 9*sec, false, clk.now)
 		}
 		if out.keepSettled(c.quorumUntil, clk.now); out.settledUntil != c.want {
@@ -375,11 +375,11 @@ func TestAnswerToALapsedOutsiderDoesNotDelayTheSoleCoordinator(t *testing.T) {
 	}
 }
 
-// Two such nodes could otherwise keep each other settled for as long as they are cut off.
-func TestNodeWithoutAQuorumDoesNotSayThatItIsSettled(t *testing.T) {
+// Any other node may yet find that it has missed an announcement.
+func TestOnlyTheSoleCoordinatorSaysThatItIsSettled(t *testing.T) {
 	m, q, clk := newMembers(Peer{Name: "self"}, 0), newQuorum(3, PeerTimeout), clock{now: 10 * sec}
 	out := newOutsiders(PeerTimeout)
-	out.mergeReport(Message{Clock: clk.cluster(), Contacts: &Contacts{CompleteSince: 1}}, &m, clk)
+	out.receiveFromCoordinator(Message{Clock: clk.cluster(), Contacts: &Contacts{CompleteSince: 1}}, &m, clk)
 	if r := out.report(&m, &q, clk); r.CompleteSince != 0 {
 		t.Errorf("it reports %+v", r)
 	}
@@ -677,5 +677,36 @@ func TestCoordinatorThatRegainsItsQuorumConfirmsNoOpenSaveBesideAnother(t *testi
 	s.until("the confirmation", func() bool { return len(*confirmedAt) > 0 })
 	if lapseAt := other.node.LeasesLapseAt(); s.now < lapseAt {
 		t.Errorf("the save was confirmed at %v, and the other coordinator had its quorum until %v", s.now, lapseAt)
+	}
+}
+
+// The third host restarts and gets the id. The second misses that, and learns only that the old process has ended.
+func TestNextCoordinatorThatFindsAFollowerEndedWaitsForItsReplacement(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	old, next, replaced := s.nodes[0], s.nodes[1], s.nodes[2]
+	s.wantInTurn(old)
+	s.holdBack(next)
+	s.setLink(1, 2, true)
+	s.restart(2, 0)
+	s.release(old)
+	s.pass(moment)
+	s.runsOn(s.nodes[2])
+
+	s.cutOff([]int{2})
+	s.restart(0, moment)
+	s.until("the next coordinator", next.node.members.isCoordinator)
+	next.input(func() { next.node.Leaving(replaced.name) })
+	s.untilItRunsBeside(s.nodes[2])
+	s.neverTwo()
+}
+
+// The follower knows only what its last coordinator has told it, and that one may have granted ids since.
+func TestCoordinatorIsNotSettledByAFollower(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	coordinator, follower := s.nodes[0].node, s.nodes[1].node.members.self.Peer
+	coordinator.outsiders.unsettle()
+	hello := Message{Hello: &Hello{From: follower}, Clock: coordinator.Clock(), Contacts: &Contacts{CompleteSince: 1}}
+	if coordinator.Receive(coordinator.Accept(), hello); coordinator.outsiders.isSettled(coordinator.clock.now) {
+		t.Error("the coordinator is settled")
 	}
 }
