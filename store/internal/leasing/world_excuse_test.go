@@ -78,6 +78,21 @@ func (w *world) excuseOfTake(p *process, token uint64, lease Record) *suite.Excu
 	return nil
 }
 
+// noteNewSession is called before p creates the record r of a session. If that replaces the lost session of a node
+// whose longer TTL p has never seen, it expires before that node's leases.
+func (w *world) noteNewSession(p *process, r Record) {
+	q, l := w.ownerOf(r.key), w.losses[r.key]
+	if q == nil || p.sawKey[r.key] || r.session.TTL >= q.config.TTL.Milliseconds() {
+		return
+	}
+	excuse := w.excuseOfIgnorance(p, l, l.at, []*process{q})
+	for id, lease := range q.leases {
+		if excuse != nil && q.has(id, w.now) && lease.token > w.blind[id].token {
+			w.blind[id] = blindTake{lease.token, excuse}
+		}
+	}
+}
+
 // hasEnded reports whether the lease that a record gives to p is over. It may not have begun yet.
 func (w *world) hasEnded(p *process, lease Record) bool {
 	id := strings.TrimPrefix(lease.key, idPrefix)

@@ -558,6 +558,8 @@ func (w *world) send(p *process, r Record) {
 				w.noteIDWrite(p, r)
 			case r.isCheckpoint():
 				w.noteCheckpointWrite(p, r)
+			case r.revision == "":
+				w.noteNewSession(p, r)
 			}
 			w.aimAtWrite(p, before, r)
 			w.put(r)
