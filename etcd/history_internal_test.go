@@ -27,7 +27,7 @@ type load struct {
 }
 
 var loads = []load{
-	{"idle", 2_200, 113 * day},
+	{"idle", 2_200, 150 * day},
 	{"25 jobs a minute", 5_000, 13 * day},
 	{"250 jobs a minute", 31_000, 34 * time.Hour},
 	{"250 jobs a minute in large transactions", 2_000, 34 * time.Hour},
