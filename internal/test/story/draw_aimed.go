@@ -32,9 +32,14 @@ func DrawAimed(seed uint64) Story {
 			s.Program.Crontab.Lines = append(s.Program.Crontab.Lines, line)
 		}
 		h.job = s.Program.Crontab.Lines[0].Job
+		s.Replicas[1].Version = oneOf(d, oldVersion, newVersion) // a take-over is then an edit too
 	}
 	for range 2 + d.IntN(3) {
-		h.addBurst()
+		if s.Program.Crontab != nil && d.chance(20) {
+			h.addLateSave()
+		} else {
+			h.addBurst()
+		}
 	}
 	return s
 }
@@ -68,6 +73,16 @@ func (h *hunt) addBurst() {
 		event.Action = oneOf(h.dice, h.fault, h.fault, h.operation)()
 		h.Events = append(h.Events, event)
 	}
+}
+
+// addLateSave holds back the save before a run until another replica has taken over, and then gives all
+// replicas one version of the crontab.
+func (h *hunt) addLateSave() {
+	cut := CutOff{For: h.Cluster.TTL + h.between(0, 3*second)}
+	h.Events = append(h.Events,
+		Event{After: h.between(2*second, 15*second), Aim: Aim{Every: h.job.Every, Offset: h.between(0, h.Cluster.Latency) - ms}, Action: OnLastRunner{h.job.ID, cut}},
+		Event{After: cut.For + h.between(0, 2*second), Action: Reload{Version: h.version}},
+	)
 }
 
 func (h *hunt) fault() Action {
