@@ -2,6 +2,7 @@ package cron
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"highlander/internal/crontab/cronline"
@@ -108,6 +109,7 @@ func (m *stateMachine) join(j *cronline.Join) {
 	m.endRetries()
 	if former, err := decodeState(j.Former); err == nil {
 		m.inherit(former)
+		m.dropRunsStartedBy(former)
 		m.LineKey = j.Key[:]
 	}
 
@@ -125,6 +127,22 @@ func (m *stateMachine) join(j *cronline.Join) {
 	}
 	m.setSchedule(m.plan)
 	m.changed = true
+}
+
+// dropRunsStartedBy removes the open runs whose ticks the line has started under its former id. Such
+// a run comes from a save that reached the server after the crontab had left this id. Its holder
+// would report that it never started, which would make the tick due again.
+func (m *stateMachine) dropRunsStartedBy(former *state) {
+	others := slices.Clone(former.Results)
+	for _, run := range former.openRuns() {
+		others = append(others, *run)
+	}
+	for _, run := range m.openRuns() {
+		isSameTick := func(e entry) bool { return e.Tick == run.Tick && e.Attempts > 0 && !e.Manual }
+		if !run.Manual && slices.ContainsFunc(others, isSameTick) {
+			m.dropRun(run)
+		}
+	}
 }
 
 // inherit copies the history and the pause from the state that the job's crontab line had under its

@@ -119,6 +119,29 @@ func TestEditedLineRecordsTheRunOfADeadHolder(t *testing.T) {
 	}
 }
 
+// The save of a arrives after b has read the state of v1, and has started the tick as v2.
+func TestDelayedSaveRepeatsNoTickWhenAnEditIsReverted(t *testing.T) {
+	for name, takes := range map[string]time.Duration{"after the run": 0, "during the run": 3 * time.Minute} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				v1, v2 := release("v1", takes), release("v2", takes)
+				v1.Overlap, v2.Overlap = true, true
+				w.ttl = time.Minute
+				a := w.serve("a", v1)
+				b := w.serve("b", v2)
+				w.until("5m59.999s")
+				heal := a.cutOff()
+				w.until("8m")
+				heal()
+				w.until("8m10s")
+				b.reload(v1)
+				w.until("13m")
+				w.expectStarts("v1@00:12/b v2@00:06/b")
+			})
+		})
+	}
+}
+
 func TestEditedLineWithOverlapDoesNotWait(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a := w.serve("a", release("v1", 9*time.Minute))
