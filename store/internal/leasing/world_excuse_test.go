@@ -78,11 +78,15 @@ func (w *world) excuseOfTake(p *process, token uint64, lease Record) *suite.Excu
 	return nil
 }
 
-// noteNewSession is called before p creates the record r of a session. If that replaces the lost session of a node
-// whose longer TTL p has never seen, it expires before that node's leases.
-func (w *world) noteNewSession(p *process, r Record) {
-	q, l := w.ownerOf(r.key), w.losses[r.key]
-	if q == nil || p.sawKey[r.key] || r.session.TTL >= q.config.TTL.Milliseconds() {
+// noteSessionWrite is called before p's write r of a session is stored. It notes if p ends a session early because
+// the server has lost its last renewal.
+func (w *world) noteSessionWrite(p *process, r Record) {
+	q := w.ownerOf(r.key)
+	if q == p {
+		delete(w.losses, r.key)
+	}
+	l, isLost := w.losses[r.key]
+	if q == nil || !isLost || !r.session.Ended {
 		return
 	}
 	excuse := w.excuseOfIgnorance(p, l, l.at, []*process{q})

@@ -558,8 +558,8 @@ func (w *world) send(p *process, r Record) {
 				w.noteIDWrite(p, r)
 			case r.isCheckpoint():
 				w.noteCheckpointWrite(p, r)
-			case r.revision == "":
-				w.noteNewSession(p, r)
+			case r.isSession():
+				w.noteSessionWrite(p, r)
 			}
 			w.aimAtWrite(p, before, r)
 			w.put(r)
