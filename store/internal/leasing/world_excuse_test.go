@@ -67,10 +67,13 @@ type blindTake struct {
 func (w *world) excuseOfTake(p *process, token uint64, lease Record) *suite.Excuse {
 	l := w.losses[lease.key]
 	if q := w.ownerOf(lease.id.Holder); q != nil && !w.hasEnded(q, lease) {
-		return w.excuseOfIgnorance(p, l, w.takenAt[lease.key], []*process{q})
+		if excuse := w.excuseOfIgnorance(p, l, w.takenAt[lease.key], []*process{q}); excuse != nil || q.hasSeen(lease) {
+			return excuse
+		}
 	}
 
-	// Nobody restores the record of a lease that has ended, so only the time of day makes the next token higher.
+	// Nobody restores a lease that has ended, or that its heir has not seen. Only the time of day then makes the next
+	// token higher.
 	behind := time.Duration(int64(lease.id.Token-token)) * time.Millisecond
 	if maxDrift := w.now / 50; l != (loss{}) && behind >= 0 && behind <= maxClockOffset+maxDrift {
 		return excuseClock
@@ -95,6 +98,10 @@ func (w *world) noteSessionWrite(p *process, r Record) {
 			w.blind[id] = blindTake{lease.token, excuse}
 		}
 	}
+}
+
+func (p *process) hasSeen(lease Record) bool {
+	return p.seen[lease.key+lease.id.Holder] >= lease.id.Token
 }
 
 // hasEnded reports whether the lease that a record gives to p is over. It may not have begun yet.

@@ -495,8 +495,7 @@ func (w *world) checkAlone(p *process) {
 // knowing about its latest lease.
 func (w *world) noteIDWrite(p *process, r Record) {
 	last := w.newest[r.key]
-	told := p.seen[r.key+last.id.Holder] >= last.id.Token
-	if !told && r.id.Token > 1 && r.id.Holder != last.id.Holder {
+	if !p.hasSeen(last) && r.id.Token > 1 && r.id.Holder != last.id.Holder {
 		if excuse := w.excuseOfTake(p, r.id.Token, last); excuse != nil {
 			w.blind[strings.TrimPrefix(r.key, idPrefix)] = blindTake{max(r.id.Token, last.id.Token), excuse}
 		}
