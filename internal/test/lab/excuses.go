@@ -82,7 +82,8 @@ func (c *checker) cutsOff(f Fault, node string) bool {
 		return isHit
 	case f.Kind == FullServer:
 		return slices.ContainsFunc(c.Faults, func(o Fault) bool {
-			return o.Number != f.Number && o.grow(meetWithin).overlaps(f.Span)
+			mayDisconnect := o.Kind.hitsServer() || c.cutsOff(o, node)
+			return o.Number != f.Number && mayDisconnect && o.grow(meetWithin).overlaps(f.Span)
 		})
 	case f.Kind.freezes():
 		return isHit && slices.ContainsFunc(c.Faults, func(o Fault) bool {
