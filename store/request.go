@@ -17,9 +17,11 @@ const requestCheckInterval = 20 * time.Millisecond
 
 // Move asks the holder of an id to release it to the node named to, with or without the
 // part after "#", or to the heir if to is empty. It refuses a node that fails its eligibility
-// check. If the node named to does not wait for another reason, another node gets the id. Move returns when the request is stored. The error
-// matches highlander.ErrNotHeld if nobody has the id. Move fails while new leases are paused, and a
-// request that was stored before a pause waits for its end.
+// check. If the named node is not a standby for some other reason, a standby gets the id instead.
+//
+// Move returns when the request is stored. The error matches highlander.ErrNotHeld if nobody has the
+// id. Move fails while new leases are paused, and a request that was stored before a pause waits for
+// its end.
 //
 // A node that has just connected cannot tell a dead node from one whose clock is behind. So if to is
 // not empty, Move may first wait until this node has watched the others for 3.5 s.

@@ -16,8 +16,7 @@ var (
 	excuseLostCopies = suite.NewExcuse("no copy within reach")
 )
 
-// calm reports whether all nodes have reached each other for long enough to have merged.
-
+// isCalmSince reports whether all nodes had reached each other for long enough to have merged by t, and still do.
 func (r *run) isCalmSince(t time.Duration) bool { return r.whole >= 0 && t-r.whole > 3*sec }
 
 // mayHaveSplitSince reports whether nodes without a quorum may have given each other up at some time since t.
