@@ -65,6 +65,10 @@ var failingCheck = regexp.MustCompile(`the eligibility check fails on [^:]+: not
 func TestStatusGivesTheErrorOfTheCheckWhenNoNodeIsEligible(t *testing.T) {
 	for name, play := range map[string]func(fleet){
 		"a first deploy": func(f fleet) { f.start("a", missingVolume()) },
+		"a first deploy with an hourly check": func(f fleet) {
+			check := func(context.Context) error { return errors.New("not mounted") }
+			f.start("a", missingVolume(), highlander.WithEligibility(highlander.Eligibility{Check: check, Interval: time.Hour}))
+		},
 		"a rolling deploy": func(f fleet) {
 			stop := f.start("old", new(volume))
 			f.start("a", missingVolume())

@@ -59,6 +59,7 @@ func (c *Cluster) SetHint(hint hooks.Hint) { hooks.SetOwnHint(c.nodeHint, hint) 
 type nodeHint = hooks.NodeHint
 
 func (c *Cluster) publishHint(text string) {
+	c.start.Do(c.run) // a node that has never been eligible has made no other call
 	c.post(c.ctx, func() {
 		c.createLifeFile()
 		c.node.SetHint(text)
