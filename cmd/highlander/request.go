@@ -30,7 +30,9 @@ The node that --to names must be a standby for the id. If it is not, an embedded
 cluster refuses the move. A cluster on a server refuses if "highlander status" does
 not list the node, or if the node has been silent for about half its TTL, fails its
 --only-if check, or has a revision that has to wait. Otherwise, as when the node runs
-another id, the child stops, one of the standbys starts it, and move exits with 1.`,
+another id, the child stops, one of the standbys starts it, and move exits with 1.
+If a host has several processes, --to HOST means the next node if that is on the host,
+and otherwise the newest. "highlander status --json" has the full name of each.`,
 		Example: `  highlander move mailer
   highlander move mailer --to work-2`,
 		Args: cobra.ExactArgs(1),

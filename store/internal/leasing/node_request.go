@@ -3,6 +3,7 @@ package leasing
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"highlander"
@@ -64,25 +65,26 @@ func (n *Node) RequestMove(name, target string) (Request, error) {
 	return id.request(value)
 }
 
-// targetOfMove returns the latest session of the nodes with a name that may be able to take an id over.
+// targetOfMove chooses the session to which an id moves, among the nodes with a name.
+//
+// The processes of a host share its name, and may run different ids. Only the heir is known to wait for this id.
+// So unless the heir has the name, one failed check counts for all of them.
 func (n *Node) targetOfMove(id *idState, name string) (*session, error) {
-	refusal := fmt.Errorf("there is no other node %q, or it has stopped answering", name)
-	target := n.sessions.latestOf(name, id.holder, func(s *session) bool {
-		if !n.liveness().isRenewing(s) {
-			return false
-		}
+	candidates := slices.DeleteFunc(n.sessions.named(name, id.holder), func(s *session) bool { return !n.liveness().isRenewing(s) })
+	if len(candidates) == 0 {
+		return nil, fmt.Errorf("there is no other node %q, or it has stopped answering", name)
+	}
+	if slices.Contains(candidates, id.heir) {
+		return id.heir, nil
+	}
+	for _, s := range candidates {
 		for _, check := range hooks.FailedChecksIn(s.Hint) {
 			if check.ID == id.name {
-				refusal = fmt.Errorf("the eligibility check fails on %s: %s", name, check.Error)
-				return false
+				return nil, fmt.Errorf("the eligibility check fails on %s: %s", name, check.Error)
 			}
 		}
-		return true
-	})
-	if target == nil {
-		return nil, refusal
 	}
-	return target, nil
+	return slices.MaxFunc(candidates, func(a, b *session) int { return a.Since.Compare(b.Since) }), nil
 }
 
 // message is the latest message sent to the holder of an id. It is stored in the id's record, and dropped

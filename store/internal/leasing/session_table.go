@@ -301,21 +301,17 @@ func (t *sessionTable) hasEnded(node string) bool {
 	return false
 }
 
-// latestOf finds the session to which an operator's move should hand an id, given the name of the target
-// node. It returns that node's newest live session for which accepts returns true, or nil if there is none.
+// named returns the live sessions of the nodes with a name, as candidates for an operator's move.
 //
 // An id must not move to the node that already holds it. Skipping the holder's session is not enough, because
-// the holder's node can have a second session after an outage. So latestOf skips all sessions of that node.
-func (t *sessionTable) latestOf(name string, holder *session, accepts func(*session) bool) (latest *session) {
+// the holder's node can have a second session after an outage. So named skips all sessions of that node.
+func (t *sessionTable) named(name string, holder *session) (found []*session) {
 	for _, s := range t.byKey {
-		if s.Node == holder.Node || !s.isLive() || !nodename.Is(s.Node, name) || !accepts(s) {
-			continue
-		}
-		if latest == nil || s.Since.After(latest.Since) {
-			latest = s
+		if s.Node != holder.Node && s.isLive() && nodename.Is(s.Node, name) {
+			found = append(found, s)
 		}
 	}
-	return latest
+	return found
 }
 
 func (t *sessionTable) members() []highlander.Member {

@@ -43,20 +43,22 @@ func (c *Cluster) MoveAway(ctx context.Context, id, to string) (string, error) {
 	if to != "" && nodename.Is(before.Node, to) {
 		return before.Node, nil
 	}
-	if err := checkTarget(report, id, to); err != nil {
-		return "", err
+
+	// An embedded cluster knows all its standbys, and refuses any other node. A server knows only the next one.
+	m := move{id: id, to: to, from: before, isUnchecked: c.server != nil && to != "" && !nodename.Is(before.Next, to)}
+	refusal := checkTarget(report, id, to)
+	if m.isUnchecked && refusal != nil {
+		return "", refusal
 	}
 	if err := c.Move(ctx, id, to); err != nil {
-		return "", plainError{err}
+		return "", cmp.Or[error](refusal, plainError{err})
 	}
-
-	m := move{id: id, to: to, from: before, isUnchecked: c.server != nil && to != "" && !nodename.Is(before.Next, to)}
 	return m.await(ctx, c.Inspect)
 }
 
-// checkTarget refuses a move if the nodes that are named to are ineligible, or stand aside because of their
-// revision.
-func checkTarget(report highlander.Report, id, to string) (refusal error) {
+// checkTarget returns an error if a node with the name to is ineligible for an id, or stands aside because of its
+// revision. Other nodes with that name do not count, because they probably run other ids on the same host.
+func checkTarget(report highlander.Report, id, to string) error {
 	for _, m := range report.Members {
 		if to == "" || !nodename.Is(m.Node, to) || !m.SilentSince.IsZero() {
 			continue
@@ -65,12 +67,11 @@ func checkTarget(report highlander.Report, id, to string) (refusal error) {
 		if text := problems.WhyIneligible([]highlander.Member{m}, id); text != "" {
 			why = errors.New(text)
 		}
-		if why == nil {
-			return nil
+		if why != nil {
+			return fmt.Errorf("%s does not wait for %q: %w", to, id, why)
 		}
-		refusal = fmt.Errorf("%s does not wait for %q: %w", to, id, why)
 	}
-	return refusal
+	return nil
 }
 
 // move is a move that the cluster has accepted.

@@ -52,6 +52,7 @@ func TestMoveRefusesANodeThatStandsAsideForItsRevision(t *testing.T) {
 		member("a#1", "revision=v1&passed=true"),
 		member("b#1", "revision=v1&passed=true"),
 		member("c#1", fmt.Sprint("revision=v2&failures=1&failed=", time.Now().Unix())),
+		highlander.Member{Node: "c#2"}, // runs another id
 		member("d#1", "revision=v2"),
 		highlander.Member{Node: "e#1"},
 	)
