@@ -17,6 +17,7 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	_ "embed"
@@ -90,6 +91,7 @@ type target struct {
 
 	// These are guarded by redisStore.mu.
 	disconnected bool   // the subscription has broken or is being replaced
+	connectErr   error  // why no new subscription could be made; it is why writes fail too
 	announcedRun string // the run id in other nodes' messages, which earlier releases expect in ours
 }
 
@@ -132,6 +134,8 @@ func (s *redisStore) Swap(ctx context.Context, records ...store.Record) error {
 	case redis.HasErrorPrefix(err, "NEWRUN"):
 		to.endWatch(errNewRun) // it may still be subscribed to the old primary
 		return errNewRun
+	case errors.Is(err, redis.ErrClosed) && to.connectErr != nil:
+		return s.explain(to.connectErr)
 	case errors.Is(err, redis.ErrClosed) && to.endWatch != nil:
 		return redial.Unreachable(fmt.Errorf("the connection was given up, and Watch has not begun on a new one: %w", err))
 	case errors.Is(err, errHandshake) && isClosed(err) && !to.disconnected:
@@ -161,7 +165,7 @@ func (s *redisStore) writeTarget(ctx context.Context) (to target, err error) {
 	switch {
 	case !to.disconnected:
 	case to.run == "":
-		err = errNewRun
+		err = cmp.Or(to.connectErr, errNewRun)
 	case to.client.isProgramClient() && to.client.silent.Load():
 		err = errSilent // each write would begin another login
 	}

@@ -8,6 +8,8 @@ import (
 
 	"highlander/internal/test/endpoint"
 	"highlander/internal/test/servers"
+	"highlander/store"
+	"highlander/store/storetest"
 )
 
 // tlsSettings returns the settings with which a server has only TLS, as lines of a configuration file.
@@ -99,4 +101,25 @@ func TestAnnouncedServerMustNameItsAddressOrAHostOfTheURL(t *testing.T) {
 	url := "rediss+sentinel://app:secret@%s/main?ca-file=" + h.caFile
 	checkErrors(t, map[string]string{fmt.Sprintf(url, h.hosts[1].NamedAddr): "must name the host of " + primary.addr() + ", or a host of the URL"})
 	handOver(t, fmt.Sprintf(url, h.hosts[1].NamedAddr+","+other.NamedAddr))
+}
+
+// The node's last error goes into its messages, so the error of a write must not hide the cause.
+func TestWriteNamesTheCertificateThatKeepsTheWatchFromTheNewPrimary(t *testing.T) {
+	t.Parallel()
+	h := newTLSHosts(t, 4)
+	h.hosts[1].CertFile, h.hosts[1].KeyFile = h.hosts[3].CertFile, h.hosts[3].KeyFile
+	primary, foreign := h.startServer(t), h.startServer(t)
+	sentinel := h.startSentinel(t, monitor("main", primary))
+	s := openStore(t, fmt.Sprintf("rediss+sentinel://app:secret@%s/main?ca-file=%s", h.hosts[2].NamedAddr, h.caFile))
+	t.Cleanup(func() { must(t, s.Close()) })
+	storetest.First(t, s)
+
+	must(t, primary.Crash())
+	sentinel.do(t, "SENTINEL", "REMOVE", "main")
+	sentinel.do(t, "SENTINEL", "MONITOR", "main", hostOf(foreign), portOf(foreign), 2)
+	namesCertificate := func(err error) bool { return err != nil && strings.Contains(err.Error(), "x509") }
+	await(t, "Watch refuses the certificate", func() bool { return namesCertificate(s.Watch(t.Context(), func(store.Changes) {})) })
+	if err := s.Swap(t.Context(), store.Record{Key: "a", Value: "1"}); !namesCertificate(err) {
+		t.Errorf("Swap returns %v, want the error of the certificate", err)
+	}
 }

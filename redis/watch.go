@@ -39,6 +39,7 @@ func (s *redisStore) Watch(ctx context.Context, tell func(store.Changes)) error 
 	}
 	s.markDisconnected()
 	sub, err := s.subscriptions.Connect(ctx)
+	s.noteConnect(ctx, err)
 	if err != nil {
 		return s.explain(err)
 	}
@@ -161,6 +162,15 @@ func (s *redisStore) markDisconnected() {
 	defer s.mu.Unlock()
 	if s.target != nil {
 		s.target.disconnected = true
+	}
+}
+
+// noteConnect records the result of a Watch's attempt to subscribe, unless that Watch was replaced.
+func (s *redisStore) noteConnect(ctx context.Context, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.target != nil && ctx.Err() == nil {
+		s.target.connectErr = err
 	}
 }
 
