@@ -117,12 +117,6 @@ func (n *Node) confirmRenewal(beat uint64) {
 	n.agenda.noteRenewal()
 	n.ready.Renewed = true
 
-	if n.own.current.announcesRest() {
-		// Stop waiting for any retries of the confirmed renewal, which can no longer succeed. A resting node
-		// does not renew again for a long time, and would consider the retries overdue until then.
-		n.validity.forgetSent()
-	}
-
 	// Request a check for sessions to expire or delete (see takeSweep). Skip it soon after an outage, when
 	// most silent nodes are alive and about to renew.
 	if !n.recovery.isRecent(n.now) {

@@ -97,6 +97,35 @@ func TestDeadRiderIsReplacedAfterTheTTL(t *testing.T) {
 	s.expect("b")
 }
 
+// A late renewal has been retried, and that retry is never confirmed. If the holder still waited for it, it would
+// extend its lease although the server is up, and its guard would kill the child too late after a freeze.
+func TestRetryOfAConfirmedRenewalStartsNoRide(t *testing.T) {
+	const shortTTL = 4 * time.Second // less than a step and the time to stop
+	s := newScript(t)
+	a := s.startWith(Config{Name: "a", Key: "a", TTL: shortTTL, RideOut: rideOut})
+	b := s.startWith(Config{Name: "b", Key: "b", TTL: shortTTL, RideOut: rideOut})
+	a.wants()
+	s.advance(time.Second)
+	b.wants()
+	s.advance(time.Second)
+	sendRenewal := func() {
+		for last := a.own.beat; a.own.beat == last; {
+			s.advance(time.Millisecond)
+		}
+	}
+
+	sendRenewal()
+	a.watchHangs = true
+	sendRenewal() // the retry
+	a.watchHangs = false
+	sendRenewal()
+	s.advance(soon)
+
+	a.frozen = true
+	s.advance(shortTTL + soon)
+	s.expect("b")
+}
+
 func TestRiderThatWasExpiredGetsItsTimeToStop(t *testing.T) {
 	for _, isTaken := range []bool{true, false} {
 		s, a, b, lease := beginRiding(t)

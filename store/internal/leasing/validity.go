@@ -1,9 +1,6 @@
 package leasing
 
-import (
-	"maps"
-	"time"
-)
+import "time"
 
 // validity computes when this node's leases end. It implements rules Renew, Valid and Ride out.
 type validity struct {
@@ -44,16 +41,13 @@ func (v *validity) confirm(beat uint64, now Instant) (latency time.Duration, ok 
 	if !ok {
 		return 0, false
 	}
-	maps.DeleteFunc(v.sentAt, func(other uint64, _ Instant) bool { return other <= beat })
+
+	// All other renewals that were sent, such as retries, expect the revision that this one has replaced. They
+	// can no longer succeed, and waiting for them would look like an outage.
+	clear(v.sentAt)
 	v.renewedAt = max(v.renewedAt, sentAt)
-	v.awaitingSince = now
 	return now.Sub(sentAt), true
 }
-
-// forgetSent stops waiting for all unconfirmed renewals. Call it only right after a renewal was confirmed.
-// Every renewal sent before that confirmation expects a revision that has now been replaced, so its
-// compare-and-swap can no longer succeed.
-func (v *validity) forgetSent() { clear(v.sentAt) }
 
 // safeEnd returns when the leases end under rule Valid: 2 % before the TTL is over. The margin allows for
 // this node's clock being 1 % slow and another node's clock being 1 % fast.
@@ -71,8 +65,7 @@ func (v *validity) mayBegin(stopWithin time.Duration, now Instant) bool {
 	return !v.isExtended() && stopAt(v.end(), stopWithin) >= now.Add(minRun)
 }
 
-// awaitsRenewal reports whether a renewal is unconfirmed, and when the wait for it began. The wait begins
-// when the oldest unconfirmed renewal is sent, and begins again at each confirmation.
+// awaitsRenewal reports whether a renewal is unconfirmed, and when the oldest such renewal was sent.
 func (v *validity) awaitsRenewal() (since Instant, awaits bool) {
 	return v.awaitingSince, len(v.sentAt) > 0
 }
