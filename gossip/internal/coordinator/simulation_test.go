@@ -42,7 +42,7 @@ func seedRange(count uint64) (all []uint64) {
 
 const (
 	calmAt = 30 * time.Second // no more faults from here
-	endAt  = 50 * time.Second
+	endAt  = 52 * time.Second // allows for a merge, the 8 s until a starved node lapses, and 10 s to stop
 )
 
 // profile gives the mean time between two faults of each kind, where zero means no such faults, and the limits
