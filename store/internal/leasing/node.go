@@ -95,7 +95,8 @@ func (n *Node) Ready() Ready {
 		next = min(next, n.rideOut())
 		n.replaceOwnSession()
 		n.forgetDeletedSessions()
-		if n.sessions.takeTurnsChanged(n.IsResting()) {
+		turnsChanged, outageEnded := n.sessions.takeTurnsChanged(n.IsResting()), n.recovery.takeOutageEnded()
+		if turnsChanged || outageEnded {
 			n.agenda.markScheduled()
 		}
 		next = min(next, n.answerForDead(), n.reapSessions(), n.decideIDs())

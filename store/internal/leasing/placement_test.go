@@ -287,3 +287,25 @@ func TestMoveDoesNotChooseAnEarlierSessionOfTheHolder(t *testing.T) {
 		t.Errorf("the id moves to %s", request.Record.id.Heir)
 	}
 }
+
+// The watch can report that the id is free just before it confirms the renewal that ends the outage.
+func TestLastHolderStopsWaitingForTheHeirWhenItsOutageEnds(t *testing.T) {
+	s := newScript(t)
+	spread := highlander.Placement{Spread: true}
+	b := s.startPlaced("b", spread, 1)
+	a := s.startPlaced("a", spread, 1)
+	a.loses = func(Record) bool { return true }
+	s.advance(ttl/2 + time.Second)
+
+	b.childReturns()
+	b.frozen = true
+	const freeAfterA = `{"id":"x","token":%d,"heir":"node/b-1","heir_rank":{"spread":true},"history":[{"node":"a","reason":"disconnected"}]}`
+	s.edit(keyOfX, fmt.Sprintf(freeAfterA, a.x().Token+1))
+	s.advance(soon)
+	s.expect("")
+
+	a.loses = nil
+	s.put(a.lost[len(a.lost)-1])
+	s.advance(maxTurnWait + soon)
+	s.expect("a")
+}

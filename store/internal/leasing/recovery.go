@@ -23,6 +23,8 @@ type recovery struct {
 	// as a gap of more than half a TTL between two confirmed renewals.
 	outageEndedAt Instant
 
+	isEndNew bool // outageEndedAt has changed since the last takeOutageEnded
+
 	// steadyAt is when the current series of confirmed renewals began. Each outage starts a new series.
 	steadyAt Instant
 
@@ -37,7 +39,7 @@ func (r *recovery) noteRenewal(now Instant) {
 	if _, isSteady := r.steadySince(now); !isSteady {
 		r.steadyAt = now
 		if r.confirmedAt != 0 {
-			r.outageEndedAt = now
+			r.outageEndedAt, r.isEndNew = now, true
 			r.reconnectLag = max(MaxWatchRetry(r.ttl), RefusalPause(now.Sub(r.confirmedAt)))
 		}
 	}
@@ -49,8 +51,16 @@ func (r *recovery) noteRenewal(now Instant) {
 // before its first confirmed renewal counts as the end of the outage.
 func (r *recovery) noteFailure(now Instant) {
 	if r.confirmedAt == 0 {
-		r.outageEndedAt = now
+		r.outageEndedAt, r.isEndNew = now, true
 	}
+}
+
+// takeOutageEnded reports whether an outage has ended since the last call. Deadlines that depend on
+// reconnectDeadline must then be recomputed, because the last holder of a spread id may take it sooner.
+func (r *recovery) takeOutageEnded() bool {
+	ended := r.isEndNew
+	r.isEndNew = false
+	return ended
 }
 
 // steadySince reports whether this node's renewals are steady, which means that a renewal was confirmed
