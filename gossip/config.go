@@ -97,8 +97,8 @@ type Config struct {
 	//
 	// A node that has reached too few nodes for 4 seconds stops its children with the cause
 	// [highlander.ErrLeaseLost]. The side that has the quorum takes over once those children have
-	// also had their time to stop. A newly started cluster waits equally long before it starts
-	// children, unless at least 2*Quorum-1 nodes are present.
+	// also had their time to stop. A newly started cluster waits 4 seconds longer than that before it
+	// starts children, unless at least 2*Quorum-1 nodes are present.
 	Quorum int
 
 	// Patience is how long the other nodes wait before they take over this node's ids, if this node
@@ -108,7 +108,8 @@ type Config struct {
 	//
 	// Patience does not delay a take-over when the process has ended, which takes milliseconds, or
 	// when its machine is unreachable, which takes about 3 seconds. A take-over from a frozen
-	// process also takes about 3 seconds at least, even if Patience is shorter.
+	// process also takes about 3 seconds at least, even if Patience is shorter. With a Quorum, a
+	// take-over also waits as described there, unless the end of the process is proved.
 	Patience time.Duration
 
 	// State is the path of a folder in which this node keeps the history and the checkpoints of all

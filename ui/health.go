@@ -13,7 +13,7 @@ import (
 //
 //	/healthz  503 if it runs the child though its lease has run out, or the child is
 //	          unhealthy and has not stopped in time: only restarting the process helps
-//	/readyz   503 until the server has accepted a write from this node, and whenever
+//	/readyz   503 until this node has shown that it may renew its record, and whenever
 //	          the cluster cannot tell the node who has the lease
 //	/holder   200 only where the child runs, for load balancers
 //
