@@ -78,7 +78,7 @@ func peerCrowd(compete fleet.Peer) func(size int) crowdPlan {
 // libraryCrowd returns the plan for a crowd of highlander.
 func libraryCrowd(size int) crowdPlan {
 	plan := peerCrowd(library)(size)
-	plan.rests = size > 30
+	plan.rests = size > 12
 	return plan
 }
 
