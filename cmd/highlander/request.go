@@ -31,8 +31,8 @@ cluster refuses the move. A cluster on a server refuses if "highlander status" d
 not list the node, or if the node has been silent for about half its TTL, fails its
 --only-if check, or has a revision that has to wait. Otherwise, as when the node runs
 another id, the child stops, one of the standbys starts it, and move exits with 1.
-If a host has several processes, --to HOST means the next node if that is on the host,
-and otherwise the newest. "highlander status --json" has the full name of each.`,
+On a server, if a host has several processes, --to HOST means the next node if that
+is on the host, and otherwise the newest. "highlander status --json" has their full names.`,
 		Example: `  highlander move mailer
   highlander move mailer --to work-2`,
 		Args: cobra.ExactArgs(1),
