@@ -10,7 +10,7 @@ import (
 )
 
 // Network cuts a node of an embedded cluster off from others, without any privilege. It forwards
-// what the node sends, except to addresses that are cut off. For a netsplit, call Cut at both ends.
+// what the node sends, except to addresses that are cut off. For a netsplit, call Split at both ends.
 type Network struct {
 	cut  atomic.Pointer[cut]
 	dial func(ctx context.Context, network, addr string) (net.Conn, error)
@@ -18,8 +18,9 @@ type Network struct {
 
 // cut is a list of addresses that are cut off.
 type cut struct {
-	addrs []string
-	over  chan struct{} // closed by the next Cut
+	addrs        []string
+	dropsReplies bool
+	over         chan struct{} // closed by the next Cut or Split
 }
 
 // NewNetwork returns the network of a node that is about to use port. It cuts nothing off yet.
@@ -41,7 +42,13 @@ func NewNetwork(port *gossip.Port) *Network {
 // lost, dialing times out, and data written to a stream that this node has opened is
 // dropped. It replaces an earlier Cut; without addrs it ends the cut.
 func (n *Network) Cut(addrs ...string) {
-	close(n.cut.Swap(&cut{addrs, make(chan struct{})}).over)
+	close(n.cut.Swap(&cut{addrs: addrs, over: make(chan struct{})}).over)
+}
+
+// Split is like Cut, but also drops the replies on the streams that this node has opened. The other end
+// cannot drop them, and they would make it look alive for seconds longer than in a real netsplit.
+func (n *Network) Split(addrs ...string) {
+	close(n.cut.Swap(&cut{addrs: addrs, dropsReplies: true, over: make(chan struct{})}).over)
 }
 
 func (n *Network) isCut(addr string) bool { return slices.Contains(n.cut.Load().addrs, addr) }
@@ -75,4 +82,13 @@ func (s *stream) Write(b []byte) (int, error) {
 		return len(b), nil
 	}
 	return s.Conn.Write(b)
+}
+
+func (s *stream) Read(b []byte) (int, error) {
+	for {
+		n, err := s.Conn.Read(b)
+		if c := s.from.cut.Load(); err != nil || !c.dropsReplies || !slices.Contains(c.addrs, s.to) {
+			return n, err
+		}
+	}
 }

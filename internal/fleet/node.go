@@ -169,7 +169,7 @@ func (n *node) run(open Server, peers map[string]Peer) error {
 				})
 			}
 		case opCut:
-			n.network.Cut(o.Addrs...)
+			n.network.Split(o.Addrs...)
 		case opCollect:
 			debug.FreeOSMemory()
 		}
