@@ -213,8 +213,9 @@ func TestGoroutinesOfASingleton(t *testing.T) {
 				wg.Go(func() { highlander.Wrap(cluster.Node(want.node), child).Serve(ctx) })
 			}
 			synctest.Wait()
-			if got := runtime.NumGoroutine() - before; got > n*want.each {
-				t.Errorf("%d singletons, each of which %s, have %d goroutines, want at most %d", n, want.node, got, n*want.each)
+			// The count includes a few unrelated goroutines, such as a running finalizer, so round it.
+			if got := (runtime.NumGoroutine() - before + n/2) / n; got > want.each {
+				t.Errorf("a singleton that %s has %d goroutines, want at most %d", want.node, got, want.each)
 			}
 			before = runtime.NumGoroutine()
 		}

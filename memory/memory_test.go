@@ -8,7 +8,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -147,15 +146,12 @@ func TestEachClusterRunsItsOwnChild(t *testing.T) {
 	suite.Must(t, highlander.Run(t.Context(), memory.New(), "x", inner))
 }
 
+// The cluster is never closed, and synctest.Test fails if a goroutine is left.
 func TestIdleClusterHasNoGoroutine(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { // it fails if a goroutine is left, and the cluster is not closed
-		before := runtime.NumGoroutine()
+	synctest.Test(t, func(t *testing.T) {
 		_, err := memory.New().Acquire(t.Context(), "x", highlander.AcquireOptions{Placement: highlander.Placement{Spread: true}})
 		suite.Must(t, err)
 		time.Sleep(time.Hour)
-		if after := runtime.NumGoroutine(); after > before {
-			t.Errorf("there are %d goroutines instead of %d", after, before)
-		}
 	})
 }
 
