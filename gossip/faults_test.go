@@ -6,6 +6,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"runtime"
 	"testing"
 	"time"
 
@@ -83,6 +84,9 @@ func TestNodeIsTakenForEndedOnlyIfItsHostRefusesPackets(t *testing.T) {
 	w.faults[nodes[0]].SetNoise(noise{Lost: 1})
 	if nodes[0].FindsEnded(nodes[1]) {
 		t.Error("a node whose packets are lost is taken for ended")
+	}
+	if runtime.GOOS == "windows" {
+		t.Skip("Go reports no refused packets on Windows")
 	}
 	nodes[1].Crash()
 	if !nodes[0].FindsEnded(nodes[1]) {
