@@ -269,7 +269,7 @@ lint-workflows: $(ACTIONLINT)
 	$(ACTIONLINT) -shellcheck=$(wildcard $(<D)/shellcheck) .github/workflows/*.yml
 
 vet:
-	for os in linux darwin windows; do GOOS=$$os go vet $(PKG); done
+	for os in linux darwin windows; do GOOS=$$os go vet -tags ci $(PKG); done
 
 tidy:
 	for module in $(MODULES); do go -C $$module mod tidy; done

@@ -43,7 +43,7 @@ func TestDemoOfTheREADMECompilesOnlyTheRootModule(t *testing.T) {
 }
 
 func TestTestsOfTheREADMECompileLittleBeyondTheCommand(t *testing.T) {
-	forTests := []string{"github.com/chromedp/", "github.com/go-json-experiment/json", "go.uber.org/goleak", "pgregory.net/rapid"}
+	forTests := []string{"go.uber.org/goleak", "pgregory.net/rapid"}
 	product := listPackages(t, "./...", "./cmd/highlander/...")
 	for name, module := range listPackages(t, append([]string{"-test"}, argumentsInREADME(t, "go test ")...)...) {
 		_, isInProduct := product[name]

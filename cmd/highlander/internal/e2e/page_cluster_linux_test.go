@@ -1,6 +1,9 @@
+//go:build ci || soak
+
 package e2e
 
 import (
+	"encoding/json"
 	"io"
 	"net/http"
 	"net/url"
@@ -10,6 +13,8 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
+
+	"highlander/cmd/highlander/internal/cli/statusview"
 )
 
 // startPage starts highlander ui, and returns the URL of its page.
@@ -117,4 +122,57 @@ func TestPageForgetsARetiredID(t *testing.T) {
 	click(t, page, "forget old")
 	expectText(t, page, "#notice", "^old is forgotten.$")
 	expectText(t, page, "#more", "^No id is known.$")
+}
+
+// All nodes are gone, so nobody expires the dead holder, and each command that looks is a new
+// process that has seen nothing.
+func TestOutageThatNobodyWatched(t *testing.T) {
+	t.Parallel()
+	url := startRedisURL(t)
+	onCall := operator{t, url}
+	onCall.expect("status", 0, "^Nothing runs")
+
+	startReplica(t, url, longTTL, "r1", "report", "true").exits(0)
+	first := startReplica(t, url, longTTL, "m0", "mailer", sleepForever)
+	nextToken(t, first)
+	onCall.expect("status", 0, "^mailer: no standby", `^m0#\S+ .* 1$`)
+	second := startReplica(t, url, steadyTTL, "m1", "mailer", sleepForever)
+	second.stderr.next("another node holds the id")
+	onCall.expect("status --check mailer", 0, "^mailer: held by m0#")
+	onCall.do("forget mailer", 1, "held by m0#")
+	first.signal(syscall.SIGTERM)
+	lastToken := nextToken(t, second)
+
+	cutPower(t, second)
+	onCall.await("mailer: no holder")
+
+	const outage = "^mailer: no holder since " + timePattern + ", last on m1, which died, froze or was cut off$"
+	onCall.expect("status", 0, outage, `^NODES \(0\)`, `^report .* finished`,
+		timePattern+` +mailer moved from m0 to m1: m0 was stopped$`)
+	onCall.expect("status --check mailer", 1, outage)
+	onCall.expect("status --check maler", 1, "does not know")
+	var v statusview.View
+	must(t, json.Unmarshal([]byte(onCall.expect("status --json", 0, `"holders":\[\]`, `"members":\[\]`)), &v))
+	if len(v.IDs) != 2 || v.IDs[0].State != "vacant" || len(v.IDs[0].History) != 2 || v.IDs[0].History[0].Reason != "died" {
+		t.Errorf("the JSON has the ids %+v", v.IDs)
+	}
+
+	t.Run("page", func(t *testing.T) {
+		page := browser(t)
+		must(t, chromedp.Do(page, chromedp.Navigate(start(t, "ui", "--http", "0", "--cluster", url).stdout.next("http://"))))
+		expectText(t, page, "#verdict.bad", `^Work is not being done \(mailer: no holder\)`)
+		expectText(t, page, ".id.bad .problem", `^Since .*\d\d:\d\d:\d\d GMT\S* \(.*\), last on m1, which died, froze or was cut off$`)
+		expectText(t, page, "#news", "mailer moved from m0 to m1: m0 was stopped")
+		expectText(t, page, ".id.bad .trouble .note", "highlander forget")
+		saveScreenshot(t, page, "outage")
+	})
+
+	onCall.do("forget mailer", 0, "^mailer is forgotten$")
+	if output := onCall.expect("status", 0); strings.Contains(output, "mailer") {
+		t.Errorf("status shows a forgotten id:\n%s", output)
+	}
+	if token := nextToken(t, startReplica(t, url, longTTL, "m2", "mailer", sleepForever)); token <= lastToken {
+		t.Errorf("token %d follows %d", token, lastToken)
+	}
+	onCall.expect("status --check mailer --json", 0, `"token_string":"\d+"`)
 }

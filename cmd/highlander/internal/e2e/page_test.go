@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && (ci || soak)
 
 package e2e
 
@@ -20,7 +20,8 @@ import (
 //	go test -tags ci ./cmd/highlander/internal/e2e -run TestPageShowsACrontab -screenshot /tmp
 var screenshot = flag.String("screenshot", "", "write pictures of the page into this directory")
 
-// browser opens a real browser; the test is skipped where there is none.
+// browser opens a real browser; the test is skipped where there is none. The files that use it
+// have a build constraint, so that the quick check need not compile chromedp.
 func browser(t *testing.T, extra ...chromedp.ExecAllocatorOption) context.Context {
 	t.Helper()
 	path, err := exec.LookPath("chromium")
