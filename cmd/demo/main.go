@@ -19,20 +19,24 @@ func main() {
 	fleet.Main(nil, nil)
 
 	onPage := flag.Bool("ui", false, "serve an interactive page until Ctrl-C")
+	flag.Usage = func() {
+		fmt.Fprintln(os.Stderr, "usage: go run ./cmd/demo [--ui]\n\nThe demo stops, kills and cuts off three local nodes, and shows where their child runs.")
+		flag.PrintDefaults()
+	}
 	flag.Parse()
 	if flag.NArg() > 0 {
 		fmt.Fprintf(os.Stderr, "demo: unknown argument %q; only --ui is allowed\n", flag.Arg(0))
 		os.Exit(2)
 	}
-	if err := play(*onPage); err != nil {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := play(ctx, *onPage); err != nil && ctx.Err() == nil {
 		fmt.Fprintln(os.Stderr, "demo:", err)
 		os.Exit(1)
 	}
 }
 
-func play(onPage bool) error {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
+func play(ctx context.Context, onPage bool) error {
 	if !onPage {
 		return demo.Play(ctx, os.Stdout)
 	}

@@ -4,11 +4,18 @@ package main
 
 import (
 	"bufio"
+	"context"
+	"errors"
+	"io"
 	"net/http"
+	"net/url"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"highlander/internal/test/suite"
 )
@@ -28,34 +35,91 @@ func demoCommand(t *testing.T, args ...string) *exec.Cmd {
 	suite.NeedCI(t)
 	self, err := os.Executable()
 	suite.Must(t, err)
-	cmd := exec.CommandContext(t.Context(), self, args...)
+	ctx, cancel := context.WithTimeout(t.Context(), suite.Timeout)
+	t.Cleanup(cancel)
+	cmd := exec.CommandContext(ctx, self, args...)
 	cmd.Env = append(os.Environ(), asDemo+"=1")
 	return cmd
 }
 
-func TestPageIsServedUntilCtrlC(t *testing.T) {
-	cmd := demoCommand(t, "--ui")
+// startUntil starts the demo, and returns its first line with a prefix.
+func startUntil(t *testing.T, cmd *exec.Cmd, prefix string) string {
 	stdout, err := cmd.StdoutPipe()
 	suite.Must(t, err)
 	suite.Must(t, cmd.Start())
 
 	lines := bufio.NewScanner(stdout)
-	for !strings.HasPrefix(lines.Text(), "Open ") {
+	for !strings.HasPrefix(lines.Text(), prefix) {
 		if !lines.Scan() {
-			t.Fatalf("the demo has ended without an address: %v", cmd.Wait())
+			t.Fatalf("the demo has ended before %q: %v", prefix, cmd.Wait())
 		}
 	}
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, strings.Fields(lines.Text())[1], nil)
+	return lines.Text()
+}
+
+// page is the URL of the demo's page.
+type page string
+
+func startPage(t *testing.T, cmd *exec.Cmd) page {
+	return page(strings.Fields(startUntil(t, cmd, "Open "))[1])
+}
+
+func (p page) state(t *testing.T) string {
+	answer, err := http.Get(string(p) + "api/state")
 	suite.Must(t, err)
-	answer, err := http.DefaultClient.Do(request)
+	body, err := io.ReadAll(answer.Body)
+	suite.Must(t, errors.Join(err, answer.Body.Close()))
+	return string(body)
+}
+
+// press presses a button of the oldest node, which is the coordinator.
+func (p page) press(t *testing.T, action string) {
+	node := regexp.MustCompile(`node-1#\w+`).FindString(p.state(t))
+	answer, err := http.PostForm(string(p)+"api/act", url.Values{"node": {node}, "action": {action}})
 	suite.Must(t, err)
 	suite.Must(t, answer.Body.Close())
-	if answer.StatusCode != http.StatusOK {
-		t.Errorf("the page has the status %s", answer.Status)
+	if answer.StatusCode >= http.StatusMultipleChoices {
+		t.Fatalf("%s %s: the status is %s", action, node, answer.Status)
 	}
+}
 
+func TestPageCountsAHolderOnceThatBothSidesOfANetsplitList(t *testing.T) {
+	cmd := demoCommand(t, "--ui")
+	page := startPage(t, cmd)
+	page.press(t, "cut off")
+	if state := page.state(t); strings.Contains(state, "node-1 and node-1") {
+		t.Errorf("the state is %s", state)
+	}
 	suite.Must(t, cmd.Process.Signal(os.Interrupt))
 	suite.Must(t, cmd.Wait())
+}
+
+func TestCtrlCIsNoFailure(t *testing.T) {
+	cmd := demoCommand(t)
+	startUntil(t, cmd, "Cutting ")
+	suite.Must(t, cmd.Process.Signal(os.Interrupt))
+	suite.Must(t, cmd.Wait())
+}
+
+func TestFrozenNodeEndsWhenTheDemoIsKilled(t *testing.T) {
+	stderr, writeEnd, err := os.Pipe() // the nodes inherit it
+	suite.Must(t, err)
+	cmd := demoCommand(t, "--ui")
+	cmd.Stderr, cmd.SysProcAttr = writeEnd, &syscall.SysProcAttr{Setsid: true}
+	page := startPage(t, cmd)
+	suite.Must(t, writeEnd.Close())
+	page.press(t, "freeze")
+	for !strings.Contains(page.state(t), "mailer moved") { // by then, the node has surely stopped
+		time.Sleep(100 * time.Millisecond)
+	}
+
+	suite.Must(t, cmd.Process.Kill())
+	_ = cmd.Wait() // it reports the kill
+	suite.Must(t, stderr.SetReadDeadline(time.Now().Add(suite.Timeout)))
+	if _, err := io.ReadAll(stderr); err != nil {
+		t.Errorf("a node is left: %v", err)
+	}
+	suite.Must(t, stderr.Close())
 }
 
 func TestArgumentIsAUsageError(t *testing.T) {

@@ -32,7 +32,7 @@ var demoSteps = []struct {
 		"graceful hand-over: child returned -> running elsewhere", takeOver((*fleet.Fleet).Stop)},
 	{"kill -9", "Killing FROM with SIGKILL ...", "TO runs the child TOOK after the kill. Another node joins in its place.",
 		"kill -9 -> running elsewhere", takeOver((*fleet.Fleet).Kill)},
-	{"netsplit", "Cutting the network between FROM and the others ...", "Neither side can know of the other: FROM and TO both run the child.",
+	{"netsplit", "Cutting the network between FROM and the others ...", "FROM and TO both run the child. A quorum or a server would prevent that; this demo has neither.",
 		"netsplit -> the other side runs the child, too", takeOver((*fleet.Fleet).CutOff)},
 	{"heal", "Healing the network ...", "TO, on the larger side, never noticed; FROM cleaned up and waits.",
 		"healed -> one left", (*fleet.Fleet).Heal},

@@ -126,7 +126,12 @@ func (s *pageDemo) look(ctx context.Context) (v ui.View, err error) {
 		if err == nil || state == fleet.CutOff { // else the coordinator is frozen; the other nodes will replace it
 			s.reports[state] = report
 		}
-		v.Holders = append(v.Holders, ui.ViewOf(s.reports[state]).Holders...)
+		for _, h := range ui.ViewOf(s.reports[state]).Holders {
+			// Until they notice the split, both sides list the same holders.
+			if !slices.ContainsFunc(v.Holders, func(o highlander.Holder) bool { return o.ID == h.ID && o.Node == h.Node }) {
+				v.Holders = append(v.Holders, h)
+			}
+		}
 	}
 	// The page is to describe the changes from the view, which has both sides and the exact
 	// gaps. The history of one side would call a node that is cut off dead.

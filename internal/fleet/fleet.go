@@ -87,6 +87,9 @@ func (f *Fleet) start(ctx context.Context) (*Node, error) {
 	f.named++
 	n := &Node{Name: fmt.Sprintf("node-%d", f.named), Running: map[string]time.Time{}, cmd: exec.CommandContext(f.ctx, command[0], command[1:]...)}
 	n.cmd.Stderr = os.Stderr
+	if f.setup.Command == nil {
+		n.useOwnProcessGroup()
+	}
 	in, err := n.cmd.StdinPipe()
 	if err != nil {
 		return nil, err

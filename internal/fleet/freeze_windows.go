@@ -4,3 +4,5 @@ package fleet
 
 func (*Node) freeze() {}
 func (*Node) wake()   {}
+
+func (*Node) useOwnProcessGroup() {}

@@ -81,7 +81,7 @@ func Main(open Server, peers map[string]Peer) {
 	if len(os.Args) != 2 || os.Args[1] != nodeMode {
 		return
 	}
-	// Ctrl-C reaches every process in the terminal, but the parent ends the nodes.
+	// A signal may reach all processes, but the parent ends the nodes.
 	signal.Ignore(os.Interrupt, syscall.SIGTERM)
 	n := &node{events: make(chan Event, 1024)}
 	var writing sync.WaitGroup
