@@ -15,5 +15,6 @@ func TestNodeKeepsItsConnectionWhenAFullServerStalls(t *testing.T) {
 	must(t, openDB(t, user+"@tcp("+server.Addr+")/app").PingContext(t.Context())) // the application's connection
 	slowserver.TestFullSQLServer(t, server.Addr,
 		func(addr string) *store.Cluster { return openNode(t, user+"@tcp("+addr+")/app?table="+table) },
-		func() { admin(t, server, "alter user "+user+" with max_user_connections 1") })
+		// Without the flush, MySQL 5.7 keeps the old limit for as long as the user is connected.
+		func() { admin(t, server, "alter user "+user+" with max_user_connections 1", "flush privileges") })
 }
