@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats-server/v2/server"
+
 	"highlander/internal/test/endpoint"
 	"highlander/internal/test/servers"
 	"highlander/store"
@@ -25,8 +27,12 @@ func TestFailOverWithACertificateForEachHost(t *testing.T) {
 			fmt.Sprintf(`cluster { name: test, listen: %s, routes: ["nats://%s"] }`, routes[i], strings.Join(routes, `", "nats://`))))
 	}
 
+	lists := map[string]string{"all": hosts[0].NamedAddr + "," + hosts[1].NamedAddr + "," + hosts[2].NamedAddr}
+	if !strings.HasPrefix(server.VERSION, "2.11.") { // with TLS, the URL must list every host of NATS 2.11
+		lists["first"] = hosts[0].NamedAddr
+	}
 	stores := map[string]store.Store{}
-	for name, list := range map[string]string{"all": hosts[0].NamedAddr + "," + hosts[1].NamedAddr + "," + hosts[2].NamedAddr, "first": hosts[0].NamedAddr} {
+	for name, list := range lists {
 		stores[name] = openStore(t, "tls://"+list+"/leases?replicas=3&ca-file="+caFile)
 		defer func() { must(t, stores[name].Close()) }()
 		storetest.First(t, stores[name])
