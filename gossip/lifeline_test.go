@@ -25,6 +25,21 @@ func newQuorumWorld(t *testing.T) *world {
 	return w
 }
 
+// finishStart waits until the followers have received all that the coordinator of a new cluster has to say. If it
+// is killed before that, its successor waits as after a cold start (rule Deploy).
+func (w *world) finishStart(coordinator *gossip.Cluster, followers []*gossip.Cluster) {
+	ctx, cancel := context.WithTimeout(w.t.Context(), suite.Timeout)
+	defer cancel()
+	w.faults[coordinator].Refuse(addrsOf(followers)...) // no further greetings
+	for _, follower := range followers {
+		_, err := follower.Holders(ctx) // the answer follows the earlier messages on the link
+		suite.Must(w.t, err)
+	}
+	if !w.faults[coordinator].AwaitNoStreams(ctx) {
+		w.t.Fatal("a greeting of the coordinator is not answered")
+	}
+}
+
 func TestCrashIsProvedByTheLifelineAndThePort(t *testing.T) {
 	t.Parallel()
 	for name, victimIndex := range map[string]int{"the coordinator": 0, "a follower": 2} {
@@ -36,6 +51,9 @@ func TestCrashIsProvedByTheLifelineAndThePort(t *testing.T) {
 			_, err := nodes[victimIndex].Acquire(t.Context(), "id", opts)
 			suite.Must(t, err)
 			w.awaitLog(lifelineIsOpen, 4)
+			if victimIndex == 0 {
+				w.finishStart(nodes[0], nodes[1:])
+			}
 
 			nodes[victimIndex].Crash()
 			w.awaitLog("has ended", 2)
