@@ -64,11 +64,16 @@ func startPage(t *testing.T, cmd *exec.Cmd) page {
 	return page(strings.Fields(startUntil(t, cmd, "Open "))[1])
 }
 
-func (p page) state(t *testing.T) string {
-	answer, err := http.Get(string(p) + "api/state")
+func (p page) state(t *testing.T) string { return p.get(t, "api/state") }
+
+func (p page) get(t *testing.T, path string) string {
+	answer, err := http.Get(string(p) + path)
 	suite.Must(t, err)
 	body, err := io.ReadAll(answer.Body)
 	suite.Must(t, errors.Join(err, answer.Body.Close()))
+	if answer.StatusCode != http.StatusOK {
+		t.Fatalf("/%s has the status %s", path, answer.Status)
+	}
 	return string(body)
 }
 
@@ -86,6 +91,7 @@ func (p page) press(t *testing.T, action string) {
 func TestPageCountsAHolderOnceThatBothSidesOfANetsplitList(t *testing.T) {
 	cmd := demoCommand(t, "--ui")
 	page := startPage(t, cmd)
+	page.get(t, "")
 	page.press(t, "cut off")
 	if state := page.state(t); strings.Contains(state, "node-1 and node-1") {
 		t.Errorf("the state is %s", state)
