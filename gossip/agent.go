@@ -104,6 +104,13 @@ func (a *agent) run() {
 // starved. A long turn counts only as starvation, because recovering from a stall takes work, and
 // could make the next turn long, too.
 func (a *agent) turn() {
+	// Take the inputs before reading the time. A message that is dated before its arrival would push the cluster's
+	// clock ahead, and a ping would seem to be answered earlier than it was (rule Last contact).
+	a.mu.Lock()
+	inputs := a.inputs
+	a.inputs = nil
+	a.mu.Unlock()
+
 	now := boottime.Now()
 	lastTurn, pause := a.turnEnded-a.turnBegan, now-a.turnEnded
 	a.turnBegan = now
@@ -120,10 +127,6 @@ func (a *agent) turn() {
 		}
 	}
 
-	a.mu.Lock()
-	inputs := a.inputs
-	a.inputs = nil
-	a.mu.Unlock()
 	for _, input := range inputs {
 		input()
 	}

@@ -3,12 +3,15 @@ package gossip
 import (
 	"errors"
 	"log/slog"
+	"sync"
+	"syscall"
 	"testing"
 	"time"
 
 	"highlander"
 	"highlander/gossip/internal/coordinator"
 	"highlander/internal/hooks"
+	"highlander/internal/sys/boottime"
 	"highlander/internal/test/suite"
 )
 
@@ -44,5 +47,32 @@ func TestLongTurnGivesUpNoNode(t *testing.T) {
 
 	if members := a.node.Members(); len(members) != 2 {
 		t.Errorf("the members are %v, want a and b", members)
+	}
+}
+
+// hookedLog calls a function for each line.
+type hookedLog func()
+
+func (f hookedLog) Write(line []byte) (int, error) {
+	f()
+	return len(line), nil
+}
+
+func TestInputIsNotDatedBeforeItsArrival(t *testing.T) {
+	var a *agent
+	var arrivedAt, datedAt time.Duration
+	c := &Cluster{log: slog.New(slog.NewTextHandler(hookedLog(sync.OnceFunc(func() {
+		arrivedAt = boottime.Now()
+		a.post(func() { datedAt = a.turnBegan })
+	})), nil))}
+	defer c.running.Wait()
+	a = newAgent(c, coordinator.Peer{Name: "a"})
+
+	a.starvation.noteError(syscall.EMFILE) // the next turn logs a warning
+	a.turn()
+	a.turn()
+
+	if arrivedAt == 0 || datedAt < arrivedAt {
+		t.Errorf("an input that arrived at %v is dated %v", arrivedAt, datedAt)
 	}
 }
