@@ -76,3 +76,24 @@ func TestInputIsNotDatedBeforeItsArrival(t *testing.T) {
 		t.Errorf("an input that arrived at %v is dated %v", arrivedAt, datedAt)
 	}
 }
+
+func TestNewsOfAnEndDoesNotOvertakeTheLink(t *testing.T) {
+	oldest := coordinator.Peer{Name: "a", Born: 1}
+	for name, tell := range map[string]func(*agent){
+		"from a check":      func(a *agent) { a.noteFailure(oldest.Name, errEnded) },
+		"from a third node": func(a *agent) { newLink(a, a.node.Accept()).noteLeft(oldest.Name, "c") },
+	} {
+		a := newAgent(&Cluster{log: suite.Logger()}, coordinator.Peer{Name: "b", Born: 2})
+		a.node.Listed(oldest)
+		upstream := a.node.Ready().Dial[0].Stream
+		a.node.Receive(upstream, coordinator.Message{})
+		if tell(a); a.node.HasEnded(oldest.Name) {
+			t.Errorf("%s: the coordinator is dropped while its link is open", name)
+		}
+
+		a.node.Closed(upstream)
+		if tell(a); !a.node.HasEnded(oldest.Name) {
+			t.Errorf("%s: the coordinator is kept after its link has ended", name)
+		}
+	}
+}

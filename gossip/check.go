@@ -81,11 +81,9 @@ func (a *agent) startCheck(p coordinator.Peer) {
 
 // noteFailure tells the node what an error of Cluster.reach, which may be nil, says about a peer.
 func (a *agent) noteFailure(name string, err error) {
-	switch bySibling := errors.Is(err, errSiblingEnded); {
-	case errors.Is(err, errEnded):
-		a.node.Ended(name)
-	case bySibling, errors.Is(err, errPortRefuses):
-		a.node.Refused(name, bySibling)
+	isConfirmed := errors.Is(err, errEnded) || errors.Is(err, errSiblingEnded)
+	if isConfirmed || errors.Is(err, errPortRefuses) {
+		a.node.Refused(name, isConfirmed)
 	}
 }
 

@@ -78,11 +78,11 @@ func (c *Cluster) takeLink(s *stream) {
 
 // serve receives and sends packets until the link ends. It closes conn.
 func (l *link) serve(conn *stream) {
+	defer func() { _ = conn.Close() }()
 	l.mu.Lock()
 	closed := l.closed
 	l.mu.Unlock()
 	if closed { // by the agent, during the dial: the queued packets are out of date
-		conn.Close()
 		return
 	}
 	var writing sync.WaitGroup
@@ -97,7 +97,7 @@ func (l *link) serve(conn *stream) {
 			conn.Close() // nobody takes what is still queued
 			break
 		}
-		if !l.receive(p) {
+		if !l.receive(p, conn.peer.From.Name) {
 			break
 		}
 	}
@@ -137,8 +137,8 @@ func (c quietConn) Read(b []byte) (int, error) {
 	}
 }
 
-// receive handles a packet. It returns false if the agent has stopped.
-func (l *link) receive(p packet) bool {
+// receive handles a packet from the named node. It returns false if the agent has stopped.
+func (l *link) receive(p packet, sender string) bool {
 	if p.Warnings != nil {
 		l.warnings.Store(p.Warnings)
 	}
@@ -158,19 +158,28 @@ func (l *link) receive(p packet) bool {
 			l.send(packet{Answer: &a})
 		}
 		if p.Left != "" {
-			l.agent.node.Left(p.Left)
-			if l.stream != l.agent.node.Upstream() { // the others have no link with the node that has left
-				for _, other := range l.agent.links {
-					other.send(packet{Left: p.Left})
-				}
-			}
+			l.noteLeft(p.Left, sender)
 		}
 	})
 }
 
-// write sends packets until the link is closed and all are sent, or sending fails.
+// noteLeft handles the news that the named node has shut down. Only the agent's goroutine may call it.
+func (l *link) noteLeft(name, sender string) {
+	if name == sender {
+		l.agent.node.Left(name)
+	} else {
+		l.agent.node.Leaving(name)
+	}
+	if l.stream != l.agent.node.Upstream() { // the others have no link with the node that has left
+		for _, other := range l.agent.links {
+			other.send(packet{Left: name})
+		}
+	}
+}
+
+// write sends packets until the link is closed and all are sent, and then closes conn. If sending fails, it leaves
+// conn open: the other end may have shut down, and its last packets may still be unread.
 func (l *link) write(conn net.Conn) {
-	defer conn.Close()
 	buffer := bufio.NewWriter(conn)
 	packets := gob.NewEncoder(buffer)
 	heartbeat := time.NewTicker(heartbeatEvery)
@@ -195,7 +204,11 @@ func (l *link) write(conn net.Conn) {
 				return
 			}
 		}
-		if buffer.Flush() != nil || closed {
+		if buffer.Flush() != nil {
+			return
+		}
+		if closed {
+			_ = conn.Close()
 			return
 		}
 	}

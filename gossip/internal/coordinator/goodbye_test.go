@@ -22,3 +22,20 @@ func TestGoodbyeDoesNotOvertakeAnOpenStream(t *testing.T) {
 		})
 	}
 }
+
+func TestStalledSuccessorKeepsTheLastRecordsOfTheCoordinator(t *testing.T) {
+	n, oldest := New(Peer{Name: "b", Born: 2, Patience: patience}, 0, PeerTimeout), Peer{Name: "a", Born: 1}
+	n.Advance(sec)
+	n.Listed(oldest)
+	upstream := n.Ready().Dial[0].Stream
+	last := Message{Clock: n.Clock(), Records: []Record{releaseRecord(oldest.Name, Claim{ID: "id"}, n.clock)}}
+
+	n.Advance(3 * sec)
+	n.Idled(2 * sec)
+	n.Receive(upstream, last)
+	n.Left(oldest.Name)
+	n.Ready()
+	if ids, _, _ := n.Inspect(0); len(ids) != 1 {
+		t.Errorf("the successor lists %+v, want the id that the coordinator has released", ids)
+	}
+}

@@ -6,8 +6,8 @@ type Ready struct {
 	Send  []Send
 	Close []Stream
 
-	// Check lists the nodes to connect to and greet. If a node answers, call Heard and Answered. Call Ended
-	// if it turns out to have exited, and Refused if its port refuses the connection.
+	// Check lists the nodes to connect to and greet. If a node answers, call Heard and Answered. Call Refused
+	// if its port refuses the connection, or if it turns out to have exited.
 	Check []Peer
 
 	Ping    []Peer   // nodes to ping; report each answer with Answered

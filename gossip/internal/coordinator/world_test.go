@@ -385,7 +385,7 @@ func (p *process) notFound(q Peer, other *process) {
 		switch {
 		case other != nil:
 			w.logf("%s knows that %s has ended", p.name, q.Name)
-			p.input(func() { p.node.Ended(q.Name) })
+			p.input(func() { p.node.Refused(q.Name, true) })
 		case !w.proxy:
 			w.logf("the port of %s refuses %s", q.Name, p.name)
 			p.input(func() { p.node.Refused(q.Name, bySibling) })
