@@ -27,16 +27,12 @@ func newQuorumWorld(t *testing.T) *world {
 
 // finishStart waits until the followers have received all that the coordinator of a new cluster has to say. If it
 // is killed before that, its successor waits as after a cold start (rule Deploy).
-func (w *world) finishStart(coordinator *gossip.Cluster, followers []*gossip.Cluster) {
+func (w *world) finishStart(followers []*gossip.Cluster) {
 	ctx, cancel := context.WithTimeout(w.t.Context(), suite.Timeout)
 	defer cancel()
-	w.faults[coordinator].Refuse(addrsOf(followers)...) // no further greetings
 	for _, follower := range followers {
 		_, err := follower.Holders(ctx) // the answer follows the earlier messages on the link
 		suite.Must(w.t, err)
-	}
-	if !w.faults[coordinator].AwaitNoStreams(ctx) {
-		w.t.Fatal("a greeting of the coordinator is not answered")
 	}
 }
 
@@ -52,9 +48,10 @@ func TestCrashIsProvedByTheLifelineAndThePort(t *testing.T) {
 			suite.Must(t, err)
 			w.awaitLog(lifelineIsOpen, 4)
 			if victimIndex == 0 {
-				w.finishStart(nodes[0], nodes[1:])
+				w.finishStart(nodes[1:])
 			}
 
+			w.faults[nodes[victimIndex]].Cut(addrsOf(nodes)...) // unlike a kill, Crash lets a running check send its greeting
 			nodes[victimIndex].Crash()
 			w.awaitLog("has ended", 2)
 			acquire(t, nodes[1], "id")

@@ -27,7 +27,6 @@ type faultyTransport struct {
 	send func([]byte, string) error
 
 	refusesProbes atomic.Bool
-	dialing       atomic.Int64 // how many dials are in progress
 
 	mu        sync.Mutex
 	noReplies map[string]bool
@@ -145,8 +144,6 @@ func (t *faultyTransport) sendLate(b []byte, addr string, most time.Duration) {
 
 // dialWithFaults waits while addr sends no replies, as the kernel's retransmissions do.
 func (t *faultyTransport) dialWithFaults(ctx context.Context, network, addr string) (net.Conn, error) {
-	t.dialing.Add(1)
-	defer t.dialing.Add(-1)
 	for ; t.dropsReplies(addr); time.Sleep(time.Millisecond) {
 		if ctx.Err() != nil {
 			return nil, dialError(os.ErrDeadlineExceeded)
@@ -224,17 +221,4 @@ func (s *stream) Close() error {
 	delete(s.t.streams, s)
 	s.t.mu.Unlock()
 	return s.Conn.Close()
-}
-
-// AwaitNoStreams waits until no stream from here is open or being dialed. It returns false if ctx ends first.
-func (t *faultyTransport) AwaitNoStreams(ctx context.Context) bool {
-	for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
-		t.mu.Lock()
-		isIdle := len(t.streams) == 0 && t.dialing.Load() == 0
-		t.mu.Unlock()
-		if isIdle {
-			return true
-		}
-	}
-	return false
 }

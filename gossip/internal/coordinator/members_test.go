@@ -40,20 +40,37 @@ func TestWhichEndsCountAsDeathsOfAHost(t *testing.T) {
 func TestLateNewsOfANodeThatHasLeftDoesNotListItsFolder(t *testing.T) {
 	migration := Peer{Name: "b#1", Born: 2, Folder: "folder"}
 	for name, lateNews := range map[string]func(*Node){
-		"from memberlist": func(n *Node) {
-			if n.Listed(migration); len(n.Members()) > 1 {
-				t.Error("the node is a member again")
-			}
-		},
-		"a greeting": func(n *Node) { n.Heard(migration, 0) },
+		"from memberlist": func(n *Node) { n.Listed(migration) },
+		"a greeting":      func(n *Node) { n.Heard(migration, n.Clock()) },
 	} {
 		n := New(Peer{Name: "a#1", Born: 1}, 0, PeerTimeout)
 		n.Heard(migration, 0)
 		n.Left(migration.Name)
-		lateNews(n)
+		if lateNews(n); len(n.Members()) > 1 {
+			t.Errorf("%s: the node is a member again", name)
+		}
 		n.Refused(migration.Name, false)
 		if folders := n.otherFolders(); len(folders) > 0 {
 			t.Errorf("%s: a restart would wait for %v", name, folders)
 		}
+	}
+}
+
+func TestOnlyAGreetingFromAfterItsEndBringsANodeBack(t *testing.T) {
+	n, other := New(Peer{Name: "a#1", Born: 1}, 0, PeerTimeout), Peer{Name: "b#1", Born: 2}
+	n.Listed(other)
+	sentAt := n.Clock()
+	n.Advance(ms)
+	n.Refused(other.Name, false)
+	n.Advance(2 * ms)
+
+	if n.Listed(other); !n.HasEnded(other.Name) {
+		t.Error("a report of memberlist has brought the node back")
+	}
+	if n.Heard(other, sentAt); !n.HasEnded(other.Name) {
+		t.Error("a greeting that was in flight has brought the node back")
+	}
+	if n.Heard(other, n.Clock()); n.HasEnded(other.Name) {
+		t.Error("a new greeting has not brought the node back")
 	}
 }
