@@ -23,19 +23,19 @@ func TestGoodbyeDoesNotOvertakeAnOpenStream(t *testing.T) {
 	}
 }
 
-func TestStalledSuccessorKeepsTheLastRecordsOfTheCoordinator(t *testing.T) {
+func TestStalledSuccessorRecordsNoLeaseWhoseGrantItHasDropped(t *testing.T) {
 	n, oldest := New(Peer{Name: "b", Born: 2, Patience: patience}, 0, PeerTimeout), Peer{Name: "a", Born: 1}
 	n.Advance(sec)
 	n.Listed(oldest)
-	upstream := n.Ready().Dial[0].Stream
-	last := Message{Clock: n.Clock(), Records: []Record{releaseRecord(oldest.Name, Claim{ID: "id"}, n.clock)}}
+	number, upstream, won := n.Acquire("id", ""), n.Ready().Dial[0].Stream, n.Clock()
 
 	n.Advance(3 * sec)
 	n.Idled(2 * sec)
-	n.Receive(upstream, last)
+	n.Receive(upstream, Message{Clock: won, Claims: []Claim{{Number: number, Token: 1, Won: won}}})
+	n.Receive(upstream, Message{Clock: won, Records: []Record{{ID: "id", Last: LastLease{Node: "b", Won: won, Stamp: won}}}})
 	n.Left(oldest.Name)
 	n.Ready()
-	if ids, _, _ := n.Inspect(0); len(ids) != 1 {
-		t.Errorf("the successor lists %+v, want the id that the coordinator has released", ids)
+	if ids, _, _ := n.Inspect(0); len(ids) != 1 || len(ids[0].History) > 0 {
+		t.Errorf("the successor lists %+v, want one id without a history", ids)
 	}
 }
