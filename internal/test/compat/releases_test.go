@@ -68,10 +68,16 @@ var (
 		commands: v06.commands,
 		mixedOn:  v06.mixedOn,
 	}
+	v08 = &release{
+		name:     "0.8",
+		commit:   "01ea03cbf06792592c7de07f7f621eb604fb441b",
+		commands: v07.commands,
+		mixedOn:  v07.mixedOn,
+	}
 	current = &release{name: "current"}
 
 	// published are the supported releases, the oldest first. See docs/reference/compatibility.md.
-	published = []*release{v01, v02, v03, v04, v05, v06, v07}
+	published = []*release{v01, v02, v03, v04, v05, v06, v07, v08}
 )
 
 // publishedSince returns first and the published releases after it.
