@@ -1,6 +1,6 @@
 # The image that "make dist" writes as an archive, built from a checkout instead:
 #
-#   docker build --tag localhost/highlander:v0.8.0 --build-arg VERSION=v0.8.0 .
+#   docker build --tag localhost/highlander:v0.9.0 --build-arg VERSION=v0.9.0 .
 #
 # It has the command and CA certificates, and no shell. See docs/guides/kubernetes.md.
 FROM --platform=$BUILDPLATFORM docker.io/library/golang:1.26 AS build

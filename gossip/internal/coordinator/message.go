@@ -66,7 +66,7 @@ type Claim struct {
 	// Added in release 0.5.
 	WasForgotten bool // from the coordinator: this is the first lease since Node.Forget dropped the id's history
 
-	// Added after release 0.7.
+	// Added in release 0.8.
 	HeldUntil int64 // set with Over by a holder with a quorum; see End.HeldUntil
 
 	// These fields are not sent. Only the node that made the claim uses them.
