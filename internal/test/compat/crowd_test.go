@@ -60,6 +60,25 @@ func TestPublishedReleaseWorksInASmallCrowd(t *testing.T) {
 	})
 }
 
+func TestBothReleasesRestAboveTwelveNodes(t *testing.T) {
+	forEachPublished(t, v08, func(t *testing.T, old *release) {
+		const nodes = 13
+		c := startCrowd(t, old, nodes/2)
+		for len(c.nodes) < nodes {
+			c.join(current)
+		}
+		eventually(t, "all but the holder and the heir rest", func() error {
+			if all, resting := c.sessions(); len(all) != nodes || len(resting) != nodes-2 {
+				return fmt.Errorf("of %d sessions, these %d rest: %v", len(all), len(resting), resting)
+			}
+			return nil
+		})
+		c.checkSessionsOutlastARest()
+		c.awaitHealthyStatus(old, nodes)
+		c.awaitHealthyStatus(current, nodes)
+	})
+}
+
 func TestCrowdOfAPublishedReleaseIsJoined(t *testing.T) {
 	suite.NeedSoak(t)
 	forEachPublished(t, v07, func(t *testing.T, old *release) {
