@@ -137,6 +137,18 @@ func (r *release) run(t *testing.T, args ...string) (string, error) {
 	return output(".", r.binary(t), args...)
 }
 
+// awaitText waits until the output of the process contains a phrase.
+func (p *process) awaitText(t *testing.T, phrase string) {
+	t.Helper()
+	eventually(t, "the output of "+p.cmd.Path, func() error {
+		text, err := os.ReadFile(p.path)
+		if err == nil && !strings.Contains(string(text), phrase) {
+			return fmt.Errorf("%q is missing", phrase)
+		}
+		return err
+	})
+}
+
 // stop sends a signal and returns the exit code.
 func (p *process) stop(t *testing.T, signal syscall.Signal) int {
 	t.Helper()

@@ -5,6 +5,7 @@ package compat
 import (
 	"syscall"
 	"testing"
+	"time"
 
 	"highlander/internal/test/servers"
 )
@@ -25,6 +26,32 @@ func TestTwoReleasesFormAQuorum(t *testing.T) {
 		}
 		if to.atLeast(v07) {
 			awaitPageFields(t, page, "missing.node string", "missing.silent_since string")
+		}
+	})
+}
+
+func TestLifelineProvesTheDeathOfTheOtherRelease(t *testing.T) {
+	const patience = time.Minute
+	forEachDirection(t, v08, func(t *testing.T, from, to *release) {
+		urls, dir := startEmbedded(t), t.TempDir()
+		start := func(r *release, url, name string) *process {
+			return r.startNode(t, withName(url, name)+"&quorum=2&patience="+patience.String(), dir, "--log-level", "debug")
+		}
+		coordinator := start(from, urls[0], "from")
+		from.awaitStatus(t, urls[0], "the oldest node runs", func(s listedStatus) bool { return len(s.Members) == 1 })
+		for _, url := range urls[1:] {
+			start(to, url, "to").awaitText(t, "the lifeline is open")
+		}
+		eventually(t, "the child moves to the coordinator", func() error {
+			_, _ = to.run(t, "move", jobID, "--to", "from", "--cluster", urls[0]) // it may be there already
+			return childIsOn(t, dir, "from")
+		})
+
+		killed := time.Now()
+		coordinator.stop(t, syscall.SIGKILL)
+		eventually(t, "a take-over", func() error { return childIsOn(t, dir, "to") })
+		if took := time.Since(killed); took > patience/2 {
+			t.Errorf("the take-over took %s, as if the death had not been proved", took)
 		}
 	})
 }
