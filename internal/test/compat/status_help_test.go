@@ -46,6 +46,19 @@ func (r *release) awaitStatus(t *testing.T, url, what string, condition func(lis
 	return s
 }
 
+// awaitStatusText waits until the text of the release's status contains a phrase. The wording may change, so use it
+// only for facts that have no JSON field.
+func (r *release) awaitStatusText(t *testing.T, url, phrase string) {
+	t.Helper()
+	eventually(t, "status says "+phrase, func() error {
+		text, err := r.run(t, "status", "--cluster", url)
+		if err == nil && !strings.Contains(text, phrase) {
+			return fmt.Errorf("%s prints %s", r.name, text)
+		}
+		return err
+	})
+}
+
 // isOn reports whether the holder of the first id has the given name.
 func (s listedStatus) isOn(name string) bool {
 	return len(s.Holders) > 0 && strings.HasPrefix(s.Holders[0].Node, name+"#")
