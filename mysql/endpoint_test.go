@@ -6,10 +6,13 @@ import (
 
 	"highlander/internal/test/endpoint"
 	"highlander/internal/test/netproxy"
+	"highlander/internal/test/suite"
 	"highlander/store"
 )
 
+// In CI, TestFailOvers of package compat covers this with whole nodes.
 func TestAStoreFollowsANameThatMoves(t *testing.T) {
+	suite.NeedSoak(t)
 	t.Parallel()
 	server, ttl := sharedServer(t), store.WithTTL(endpoint.TTL)
 	for name, silence := range endpoint.Silences {

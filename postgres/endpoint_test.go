@@ -22,7 +22,9 @@ import (
 	"highlander/store/storetest"
 )
 
+// In CI, TestFailOvers of package compat covers this with whole nodes.
 func TestStoreFollowsANameThatMoves(t *testing.T) {
+	suite.NeedSoak(t)
 	t.Parallel()
 	server := sharedServer(t)
 	pooler := startPooler(t, server)

@@ -20,13 +20,19 @@ func (r *release) startProgram(t *testing.T, url string, modeAndArgument ...stri
 // all releases, because a node with shared ports derives its state folder from that name.
 func (r *release) program(t *testing.T) string {
 	t.Helper()
+	return r.buildProgram(t, "node")
+}
+
+// buildProgram returns the path of a program in testdata, built against the release.
+func (r *release) buildProgram(t *testing.T, name string) string {
+	t.Helper()
 	source := r.source(t)
-	main, err := filepath.Abs("testdata/node/main.go")
+	main, err := filepath.Abs(filepath.Join("testdata", name, "main.go"))
 	must(t, err)
 
 	// The program changes with this checkout, so it is not cached. Go resolves the imports of
 	// a file that is named on the command line in the workspace of the current directory.
-	return createOnce(t, filepath.Join(scratch, "program-"+r.name, "node"), func(path string) error {
+	return createOnce(t, filepath.Join(scratch, "program-"+r.name, name), func(path string) error {
 		return build(source, main, path)
 	})
 }

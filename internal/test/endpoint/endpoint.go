@@ -17,7 +17,7 @@ import (
 	"highlander/internal/test/suite"
 )
 
-// Endpoint is a name with two addresses on loopback, which both lead to one server.
+// Endpoint is a name with two addresses on loopback.
 type Endpoint struct {
 	// Addr is name:port. The name resolves only after [UseResolver].
 	Addr string
@@ -35,6 +35,12 @@ var endpoints atomic.Int64
 // where loopback has many addresses.
 func New(t *testing.T, upstream string) *Endpoint {
 	t.Helper()
+	return NewPair(t, upstream, upstream)
+}
+
+// NewPair is like [New], but the old and the new address lead to different servers.
+func NewPair(t *testing.T, oldUpstream, newUpstream string) *Endpoint {
+	t.Helper()
 	if runtime.GOOS != "linux" {
 		t.Skip("it needs Linux")
 	}
@@ -45,8 +51,8 @@ func New(t *testing.T, upstream string) *Endpoint {
 	newHost, _, _ := strings.Cut(servers.FreeAddr(), ":")
 	_, port, _ := strings.Cut(oldAddr, ":")
 	e.Addr = e.name + ":" + port
-	e.old = e.listen(oldAddr, upstream, &e.silent)
-	e.new = e.listen(newHost+":"+port, upstream, new(atomic.Bool))
+	e.old = e.listen(oldAddr, oldUpstream, &e.silent)
+	e.new = e.listen(newHost+":"+port, newUpstream, new(atomic.Bool))
 	e.pointAt(e.old)
 	return e
 }

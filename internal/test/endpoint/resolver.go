@@ -7,6 +7,9 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"testing"
+
+	"highlander/internal/test/suite"
 )
 
 // UseResolver has this process resolve the names of endpoints, and ask no name server. Call it in
@@ -17,6 +20,29 @@ func UseResolver() {
 		go zone.serve(server)
 		return client, nil
 	}}
+}
+
+// ServeNames lets other processes resolve the names of endpoints until the test ends. It returns the TCP
+// address of the name server.
+func ServeNames(t *testing.T) string {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	suite.Must(t, err)
+	var running sync.WaitGroup
+	t.Cleanup(func() {
+		_ = listener.Close()
+		running.Wait()
+	})
+	running.Go(func() {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			running.Go(func() { zone.serve(conn) })
+		}
+	})
+	return listener.Addr().String()
 }
 
 var zone = records{addrs: map[string]net.IP{}, lookups: map[string]int{}}

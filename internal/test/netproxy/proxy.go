@@ -18,7 +18,7 @@ import (
 // end of a connection included, and new connections are not made, though dialing
 // succeeds. Mend ends all connections, as they may have lost something.
 type Proxy struct {
-	upstream string
+	upstream atomic.Pointer[string]
 	listener net.Listener
 	running  sync.WaitGroup
 
@@ -42,7 +42,8 @@ func New(upstream string) (*Proxy, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start a proxy for %s: %w", upstream, err)
 	}
-	p := &Proxy{upstream: upstream, listener: listener, ends: map[net.Conn]bool{}, closing: make(chan struct{})}
+	p := &Proxy{listener: listener, ends: map[net.Conn]bool{}, closing: make(chan struct{})}
+	p.Redirect(upstream)
 	p.running.Go(func() {
 		for {
 			client, err := listener.Accept()
@@ -58,6 +59,9 @@ func New(upstream string) (*Proxy, error) {
 
 // Addr is where to connect to: host:port.
 func (p *Proxy) Addr() string { return p.listener.Addr().String() }
+
+// Redirect passes new connections on to another address, and leaves the existing connections alone.
+func (p *Proxy) Redirect(upstream string) { p.upstream.Store(&upstream) }
 
 // CutSend drops what clients send from now on.
 func (p *Proxy) CutSend() { p.cutSend.Store(true) }
@@ -120,7 +124,7 @@ func (p *Proxy) serve(client net.Conn) {
 		_, _ = io.Copy(io.Discard, client)
 		return
 	}
-	server, err := net.Dial("tcp", p.upstream)
+	server, err := net.Dial("tcp", *p.upstream.Load())
 	if err != nil {
 		return
 	}

@@ -1,0 +1,147 @@
+package compat
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// fault is what happens to the old primary at second 0.
+type fault string
+
+const (
+	dies         fault = "dies"
+	fallsSilent  fault = "silent"
+	hangs        fault = "hangs"     // it wakes writable
+	cannotCommit fault = "no-commit" // it answers reads, and commits again when it wakes
+	isSlow       fault = "slow"      // round trips take 300 ms until it wakes, and it stays the primary
+	isFull       fault = "full"      // it accepts no more logins, hangs until it wakes, and stays the primary
+)
+
+// route is how new connections get to the successor.
+type route string
+
+const (
+	nameMoves     route = "name"
+	proxySwitches route = "proxy"   // it sends them to the old primary until the move
+	proxyHolds    route = "holds"   // it never answers those that it accepts between second 1 and the move
+	proxyRefuses  route = "refuses" // it closes those instead
+	pgBouncer     route = "pgbouncer"
+)
+
+// failOver is one case of TestFailOvers.
+type failOver struct {
+	server     string // one of servers.Kinds
+	ownClient  bool   // the program passes its own client instead of a URL
+	fault      fault
+	route      route
+	move, wake int // seconds after the fault
+	ttl        int // seconds; 12 if zero
+	isCrowd    bool
+	ridesOut   bool
+	lateNode   bool // one more node starts after the move
+
+	keepsChild bool // no child may be stopped
+}
+
+// fixedFailOvers run in CI. Release 0.8 fails most of them.
+var fixedFailOvers = []failOver{
+	{server: "postgres", fault: hangs, route: proxySwitches, move: 5, wake: 9, lateNode: true},
+	{server: "redis", ownClient: true, fault: cannotCommit, route: proxyRefuses, move: 7, wake: 14, lateNode: true},
+	{server: "postgres", fault: fallsSilent, route: nameMoves, move: 6},
+	{server: "mysql", ownClient: true, fault: hangs, route: nameMoves, move: 5, wake: 9, lateNode: true},
+	{server: "redis", fault: hangs, route: proxySwitches, move: 5, wake: 9, isCrowd: true},
+	{server: "mysql", fault: hangs, route: proxyRefuses, move: 12, wake: 9, lateNode: true},
+	{server: "mysql", fault: cannotCommit, route: nameMoves, move: 7, wake: 99, ttl: 22, keepsChild: true},
+	{server: "postgres", fault: cannotCommit, route: nameMoves, move: 9, wake: 99, ttl: 22, keepsChild: true},
+	{server: "postgres", ownClient: true, fault: hangs, route: proxyHolds, move: 12, wake: 9, lateNode: true},
+	{server: "postgres", fault: fallsSilent, route: pgBouncer, move: 6},
+	{server: "postgres", fault: cannotCommit, route: nameMoves, move: 7, wake: 99, isCrowd: true, ridesOut: true, lateNode: true},
+}
+
+func drawFailOver(seed uint64) failOver {
+	r := rand.New(rand.NewPCG(seed, 0))
+	f := failOver{
+		server:   pick(r, "postgres", "postgres", "postgres", "mysql", "mysql", "redis", "redis", pick(r, "etcd", "kubernetes", "nats")),
+		move:     1 + r.IntN(20),
+		wake:     1 + r.IntN(20),
+		isCrowd:  r.IntN(4) == 0,
+		ridesOut: r.IntN(4) == 0,
+		lateNode: r.IntN(2) == 0,
+	}
+
+	faults := []fault{dies, fallsSilent, hangs, hangs, hangs, isSlow}
+	if f.hasPrimary() {
+		f.ownClient = r.IntN(3) == 0
+		faults = append(faults, cannotCommit, cannotCommit, isFull)
+	}
+	f.fault = pick(r, faults...)
+
+	routes := []route{nameMoves, proxySwitches, proxyHolds, proxyRefuses}
+	if f.staysPrimary() {
+		routes, f.move, f.lateNode = []route{proxySwitches}, 0, false
+	}
+	if f.server == "postgres" && f.fault != isFull {
+		routes = append(routes, pgBouncer)
+	}
+	f.route = pick(r, routes...)
+	if f.fault == dies || f.fault == fallsSilent {
+		f.wake = 0
+	}
+	return f
+}
+
+func pick[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
+
+func (f failOver) String() string {
+	name := fmt.Sprintf("%s,%s,%s,move=%d,wake=%d", f.server, f.fault, f.route, f.move, f.wake)
+	for i, isSet := range []bool{f.ownClient, f.isCrowd, f.ridesOut, f.lateNode} {
+		if isSet {
+			name += []string{",client", ",crowd", ",ride-out", ",late"}[i]
+		}
+	}
+	return name
+}
+
+// hasPrimary reports whether the successor is a second server. The other kinds agree on each write, so their
+// old and new addresses lead to the same records.
+func (f failOver) hasPrimary() bool {
+	return slices.Contains([]string{"postgres", "mysql", "redis"}, f.server)
+}
+
+func (f failOver) staysPrimary() bool { return f.fault == isSlow || f.fault == isFull }
+
+// needsFencing reports whether a node may have no reason to leave the old primary: it wakes before every node
+// has timed out, or while new connections still lead to it. No release is safe then.
+func (f failOver) needsFencing() bool {
+	if !f.hasPrimary() || f.fault != hangs && f.fault != cannotCommit {
+		return false
+	}
+	isBlocked := f.route == proxyHolds || f.route == proxyRefuses
+	return f.wake < 6 || f.wake <= f.move && !isBlocked
+}
+
+func (f failOver) leaseTime() time.Duration { return seconds(cmp.Or(f.ttl, 12)) }
+
+// duration leaves time for a node on the wrong server to be given up. A waking after second 20 never happens.
+func (f failOver) duration() time.Duration {
+	if f.wake > 20 {
+		return seconds(f.move + 30)
+	}
+	return seconds(max(f.move, f.wake) + 30)
+}
+
+func (f failOver) nodeNames() (names []string) {
+	size := 3
+	if f.isCrowd {
+		size = 15
+	}
+	for i := range size {
+		names = append(names, fmt.Sprint("n", i))
+	}
+	return names
+}
+
+func seconds(n int) time.Duration { return time.Duration(n) * time.Second }

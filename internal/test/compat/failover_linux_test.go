@@ -1,0 +1,157 @@
+package compat
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"highlander/internal/test/suite"
+)
+
+var (
+	failOverCount   = flag.Uint64("failovers", 0, "draw this many fail-overs instead of running the fixed ones")
+	failOverSeed    = flag.Uint64("failover-seed", suite.FirstSeed(), "the seed of the first drawn fail-over")
+	failOverBase    = flag.String("failover-base", published[len(published)-1].name, "the release to compare with, 0.7 or later")
+	failOverSubject = flag.String("failover-subject", current.name, "the release to test")
+	failOversAtOnce = flag.Int("failovers-at-once", 12, "how many fail-overs run side by side")
+	failOverLogs    = flag.Bool("failover-logs", false, "print the logs of the nodes")
+)
+
+var (
+	ruleOneChild   = suite.Rule{Kind: suite.Safety, Name: "one child"}
+	ruleOnePrimary = suite.Rule{Kind: suite.Safety, Name: "every node is on the primary"}
+	ruleNoLessSafe = suite.Rule{Kind: suite.Safety, Name: "no less safe than the release"}
+	ruleWorkGoesOn = suite.Rule{Kind: suite.Waits, Name: "the work goes on"}
+	ruleNoLater    = suite.Rule{Kind: suite.Waits, Name: "no later than the release"}
+)
+
+const (
+	// clearlyLater exceeds the differences between two runs of one release, whose nodes retry every few seconds.
+	clearlyLater = 5 * time.Second
+
+	// Whether a node times out just before or after a move is chance. So a comparison fails only if it goes the
+	// same way in each of these rounds.
+	comparisonRounds = 3
+)
+
+// TestFailOvers puts a cluster of this checkout and a cluster of a release through the same fail-overs.
+func TestFailOvers(t *testing.T) {
+	runOn(t, []*release{releaseNamed(t, *failOverBase)}, func(t *testing.T, base *release) {
+		subject, cases := releaseNamed(t, *failOverSubject), selectFailOvers()
+		for _, r := range []*release{current, subject, base} {
+			r.buildProgram(t, "replicas") // the compiler would starve the first trials
+		}
+		sites := map[string]siteMaker{}
+		for _, f := range cases {
+			if sites[f.server] == nil {
+				sites[f.server] = startSites[f.server](t)
+			}
+		}
+
+		// The trials mostly wait, so more of them run at once than -parallel would allow.
+		var running sync.WaitGroup
+		turns := make(chan struct{}, *failOversAtOnce)
+		for name, f := range cases {
+			turns <- struct{}{}
+			running.Go(func() {
+				t.Run(name, func(t *testing.T) { compareFailOver(t, f, subject, base, sites[f.server]) })
+				<-turns
+			})
+		}
+		running.Wait()
+	})
+}
+
+func releaseNamed(t *testing.T, name string) *release {
+	all := slices.Concat(publishedSince(v07), []*release{current})
+	i := slices.IndexFunc(all, func(r *release) bool { return r.name == name })
+	if i < 0 {
+		t.Fatalf("the release is %q, want %q, or 0.7 or later", name, current.name)
+	}
+	return all[i]
+}
+
+// selectFailOvers returns the cases by name. The name of a drawn case begins with its seed.
+func selectFailOvers() map[string]failOver {
+	cases := map[string]failOver{}
+	for seed := *failOverSeed; seed < *failOverSeed+*failOverCount; seed++ {
+		f := drawFailOver(seed)
+		cases[fmt.Sprintf("%d,%v", seed, f)] = f
+	}
+	if len(cases) == 0 {
+		for _, f := range fixedFailOvers {
+			cases[f.String()] = f
+		}
+	}
+	return cases
+}
+
+func compareFailOver(t *testing.T, f failOver, subject, base *release, newSite siteMaker) {
+	var worse []suite.Violation
+	for round := range comparisonRounds {
+		var got, released outcome
+		var both sync.WaitGroup
+		for result, r := range map[*outcome]*release{&got: subject, &released: base} {
+			both.Go(func() { t.Run(r.name, func(t *testing.T) { *result = runTrial(t, r, f, newSite(t, f)) }) })
+		}
+		if both.Wait(); t.Failed() {
+			return
+		}
+
+		t.Logf("round %d | %s: %v | %s: %v", round+1, subject.name, got, base.name, released)
+		if suite.Report(t, "", f.check(got)...) {
+			return
+		}
+		if worse = f.compare(got, released); len(worse) == 0 {
+			return
+		}
+		t.Log("worse:", worse)
+	}
+	suite.Report(t, "", worse...)
+}
+
+// check returns what is wrong with an outcome, however a release does.
+func (f failOver) check(o outcome) (violations []suite.Violation) {
+	if f.needsFencing() {
+		return nil
+	}
+	if o.overlap > 0 {
+		violations = append(violations, ruleOneChild.Violationf("children overlap for %v", o.overlap))
+	}
+	if f.fault == isFull { // a node that has lost its connection cannot return
+		return violations
+	}
+	if len(o.strays) > 0 {
+		violations = append(violations, ruleOnePrimary.Violationf("%v do not renew there", o.strays))
+	}
+	if o.back == f.duration() {
+		violations = append(violations, ruleWorkGoesOn.Violationf("no child runs in the end"))
+	}
+	return violations
+}
+
+// compare returns where an outcome is worse than the outcome of a release.
+func (f failOver) compare(o, released outcome) (violations []suite.Violation) {
+	if o.overlap > 0 && (released.overlap == 0 || o.overlap > released.overlap+f.leaseTime()) {
+		violations = append(violations, ruleNoLessSafe.Violationf("children overlap for %v instead of %v", o.overlap, released.overlap))
+	}
+	if f.keepsChild && o.stops > 0 {
+		violations = append(violations, ruleWorkGoesOn.Violationf("the child was stopped"))
+	}
+
+	// Work that goes on at a former primary is no yardstick.
+	if released.overlap > 0 || len(released.strays) > len(o.strays) {
+		return violations
+	}
+	allowed := clearlyLater
+	if f.isCrowd { // resting nodes may be late, and a roll call waits up to a TTL for them
+		allowed += f.leaseTime()
+	}
+	if o.gap > released.gap+allowed || o.stops > released.stops {
+		violations = append(violations, ruleNoLater.Violationf("%d stops for %v instead of %d for %v", o.stops, o.gap, released.stops, released.gap))
+	}
+	return violations
+}

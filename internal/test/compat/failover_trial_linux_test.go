@@ -1,0 +1,255 @@
+package compat
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	"highlander/internal/test/endpoint"
+	"highlander/internal/test/netproxy"
+	"highlander/internal/test/servers"
+)
+
+// trial is one release's cluster in one fail-over. Its nodes connect through a front, which routes new
+// connections. The front reaches the old primary through a link, which has most of the faults.
+type trial struct {
+	failOver
+	t       *testing.T
+	release *release
+	site    site
+	link    *netproxy.Proxy
+	script  []step
+	nodes   []*process
+}
+
+type step struct {
+	second int
+	do     func()
+}
+
+func (tr *trial) at(second int, do func()) { tr.script = append(tr.script, step{second, do}) }
+
+func runTrial(t *testing.T, r *release, f failOver, s site) outcome {
+	tr := &trial{failOver: f, t: t, release: r, site: s, link: startLink(t, s.oldAddr)}
+	tr.planFault()
+	url := s.urlAt(tr.startFront())
+	names := f.nodeNames()
+	tr.startCluster(url, names)
+	if f.lateNode {
+		names = append(names, "late")
+		tr.at(f.move+1, func() { tr.startNodes(url, "late") })
+	}
+
+	var observer *process
+	if f.hasPrimary() && !f.staysPrimary() {
+		observer = tr.observe(s.newAddr, "-copy-from", s.urlAt(s.oldAddr))
+	} else {
+		observer = tr.observe(s.oldAddr)
+	}
+
+	began := tr.play()
+	if *failOverLogs {
+		for _, p := range tr.nodes {
+			text, _ := os.ReadFile(p.path)
+			t.Logf("the fault began at %s\n%s", began.Format("15:04:05.000"), text)
+		}
+	}
+	return outcomeOf(readEvents(t, began, append(tr.nodes, observer)...), names, f.duration())
+}
+
+func startLink(t *testing.T, upstream string) *netproxy.Proxy {
+	proxy, err := netproxy.New(upstream)
+	must(t, err)
+	t.Cleanup(proxy.Close)
+	return proxy
+}
+
+func (tr *trial) planFault() {
+	switch wake := seconds(tr.wake); tr.fault {
+	case dies:
+		tr.at(0, tr.link.Close)
+	case fallsSilent:
+		tr.at(0, tr.link.CutSend)
+		tr.at(0, tr.link.CutReceive)
+	case isFull:
+		tr.at(0, tr.site.fill)
+		fallthrough
+	case hangs:
+		tr.at(0, func() { tr.link.Stall(wake) })
+	case cannotCommit:
+		var resume func()
+		tr.at(0, func() { resume = tr.site.stopCommits(time.Now().Add(wake)) })
+		tr.at(tr.wake, func() { resume() })
+	case isSlow:
+		tr.at(0, func() { tr.link.SetRoundTrip(300 * time.Millisecond) })
+		tr.at(tr.wake, func() { tr.link.SetRoundTrip(0) })
+	}
+}
+
+// startFront returns the address for the nodes, and plans the move.
+func (tr *trial) startFront() (addr string) {
+	var move func()
+	switch tr.route {
+	case nameMoves:
+		name := endpoint.NewPair(tr.t, tr.link.Addr(), tr.site.newAddr)
+		if tr.fault == fallsSilent {
+			tr.at(0, name.Vanish)
+		}
+		addr, move = name.Addr, name.Move
+	case pgBouncer:
+		addr, move = tr.startPooler()
+	default:
+		addr, move = tr.startProxy()
+	}
+	if !tr.staysPrimary() {
+		tr.at(tr.move, move)
+	}
+	return addr
+}
+
+func (tr *trial) startProxy() (addr string, move func()) {
+	proxy, nowhere := startLink(tr.t, tr.link.Addr()), servers.FreeAddr()
+	if tr.route == proxyHolds {
+		silent := startLink(tr.t, nowhere)
+		silent.CutSend()
+		nowhere = silent.Addr()
+	}
+	if tr.route != proxySwitches {
+		tr.at(1, func() { proxy.Redirect(nowhere) })
+	}
+	return proxy.Addr(), func() { proxy.Redirect(tr.site.newAddr) }
+}
+
+// startPooler starts a PgBouncer with a place for each node, as the manual advises. All places are connected,
+// as they are after a busy moment.
+func (tr *trial) startPooler() (addr string, move func()) {
+	servers.Need(tr.t, "pgbouncer")
+	size, name := len(tr.nodeNames()), startLink(tr.t, tr.link.Addr())
+	pooler := startServer(tr.t, func(settings ...string) (*servers.PgBouncer, error) {
+		return servers.StartPgBouncer(&servers.Postgres{Addr: name.Addr()}, settings...)
+	}, fmt.Sprint("default_pool_size = ", size), fmt.Sprint("min_pool_size = ", size), "server_connect_timeout = 2")
+	if tr.fault == fallsSilent { // its dials fail
+		tr.at(0, func() { name.Redirect(servers.FreeAddr()) })
+	}
+	return pooler.Addr, func() {
+		// When a name moves, PgBouncer retires each connection after its transaction. A reload does that too, but
+		// also allows one connection beyond the pool's size, which would hide a pool that is full of silent ones.
+		if name.Redirect(tr.site.newAddr); tr.fault == fallsSilent {
+			return
+		}
+		must(tr.t, pooler.Repoint(&servers.Postgres{Addr: tr.site.newAddr}))
+		must(tr.t, syscall.Kill(pooler.PIDs()[0], syscall.SIGHUP))
+	}
+}
+
+// startCluster returns when the child runs, and each node has renewed its session.
+func (tr *trial) startCluster(url string, names []string) {
+	tr.startNodes(url, names...)
+	tr.nodes[0].awaitReports(tr.t, "event start", 1)
+	observer := tr.observe(tr.site.oldAddr)
+	for _, name := range names {
+		observer.awaitReports(tr.t, "event renewal "+name, 2)
+	}
+	observer.stop(tr.t, syscall.SIGTERM)
+}
+
+func (tr *trial) startNodes(url string, names ...string) {
+	args := []string{"-url", url, "-name-server", endpoint.ServeNames(tr.t), "-ttl", tr.leaseTime().String(), fmt.Sprint("-own-client=", tr.ownClient)}
+	if tr.ridesOut {
+		args = append(args, "-ride-out=1m")
+	}
+	tr.nodes = append(tr.nodes, tr.release.startBinary(tr.t, tr.release.buildProgram(tr.t, "replicas"), append(args, names...)...))
+}
+
+// observe starts a process that reports the renewals on a server.
+func (tr *trial) observe(addr string, args ...string) *process {
+	observer := current.startBinary(tr.t, current.buildProgram(tr.t, "replicas"), append(args, "-url", tr.site.urlAt(addr))...)
+	observer.awaitReports(tr.t, "event watching", 1)
+	return observer
+}
+
+// play runs the script until the end of the trial, and returns when the fault began.
+func (tr *trial) play() (began time.Time) {
+	slices.SortStableFunc(tr.script, func(a, b step) int { return cmp.Compare(a.second, b.second) })
+	began = time.Now()
+	for _, s := range tr.script {
+		if seconds(s.second) < tr.duration() {
+			time.Sleep(time.Until(began.Add(seconds(s.second))))
+			s.do()
+		}
+	}
+	time.Sleep(time.Until(began.Add(tr.duration())))
+	return began
+}
+
+// event is a line that testdata/replicas has printed.
+type event struct {
+	kind, node string
+	at         time.Duration // since the fault; negative before it
+}
+
+func readEvents(t *testing.T, began time.Time, processes ...*process) (events []event) {
+	for _, p := range processes {
+		for _, line := range p.reports(t, "event") {
+			var e event
+			var milliseconds int64
+			_, err := fmt.Sscan(line, &e.kind, &e.node, &milliseconds)
+			must(t, err)
+			e.at = time.UnixMilli(milliseconds).Sub(began)
+			events = append(events, e)
+		}
+	}
+	slices.SortStableFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
+	return events
+}
+
+// outcome is what a trial has recorded since its fault.
+type outcome struct {
+	overlap, gap time.Duration // the time with several children, and with none
+	stops        int
+	back         time.Duration // the end of the last gap
+	arrival      time.Duration // the latest of the nodes' first renewals on the primary
+	strays       []string      // the nodes that do not renew on the primary in the end
+}
+
+func outcomeOf(events []event, nodes []string, end time.Duration) (o outcome) {
+	const longestRenewalInterval = 9 * time.Second
+	children, last := 0, time.Duration(0)
+	firstRenewal, lastRenewal := map[string]time.Duration{}, map[string]time.Duration{}
+	for _, e := range append(events, event{at: end}) {
+		now := min(max(e.at, 0), end)
+		if children == 0 {
+			o.gap, o.back = o.gap+now-last, now
+		} else if children > 1 {
+			o.overlap += now - last
+		}
+		last = now
+
+		switch e.kind {
+		case "start":
+			children++
+		case "stop":
+			if children--; now > 0 {
+				o.stops++
+			}
+		case "renewal":
+			firstRenewal[e.node], lastRenewal[e.node] = cmp.Or(firstRenewal[e.node], now), now
+		}
+	}
+
+	for first := range maps.Values(firstRenewal) {
+		o.arrival = max(o.arrival, first)
+	}
+	o.strays = slices.DeleteFunc(slices.Clone(nodes), func(node string) bool { return lastRenewal[node] > end-longestRenewalInterval })
+	return o
+}
+
+func (o outcome) String() string {
+	return fmt.Sprintf("overlap=%.2f stops=%d gap=%.1f back=%.1f arrival=%.1f strays=%v",
+		o.overlap.Seconds(), o.stops, o.gap.Seconds(), o.back.Seconds(), o.arrival.Seconds(), o.strays)
+}
