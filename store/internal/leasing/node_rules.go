@@ -120,8 +120,11 @@ func (n *Node) beginOrRelease(id *idState) Instant {
 
 // begin implements rule Begin. It grants the lease to the first waiting claim, or waits for a renewal if the
 // lease would end too soon: see validity.mayBegin.
+//
+// A node that has rested also waits until it has renewed as a holder. Its connection may be a stopgap to a
+// former primary, and its store logs in again before it sends that renewal.
 func (n *Node) begin(id *idState) Instant {
-	if !n.validity.mayBegin(id.waiting[0].StopWithin, n.now) {
+	if n.own.current.announcesRest() || !n.validity.mayBegin(id.waiting[0].StopWithin, n.now) {
 		n.agenda.awaitRenewal(id)
 		return Never
 	}

@@ -194,6 +194,22 @@ func TestMoveWakesARestingNode(t *testing.T) {
 	}
 }
 
+func TestRestingNodeRenewsBeforeItsLeaseBegins(t *testing.T) {
+	s := beginCrowd(t, 0)
+	a := s.resting[slices.IndexFunc(s.resting, func(a *actor) bool { return a.clock().Sub(a.validity.renewedAt) < ttl/4 })]
+	s.commitTime = 20 * time.Millisecond
+	a.Acquire(Want{ID: "free"})
+	a.next = 0
+	for range 5000 {
+		if s.advance(time.Millisecond); a.IsHolding() {
+			break
+		}
+	}
+	if !a.IsHolding() || a.own.current.announcesRest() {
+		t.Errorf("holds: %t; its session still announces a rest: %t", a.IsHolding(), a.own.current.announcesRest())
+	}
+}
+
 func TestTTLOfARestingNodeCountsFromItsNaming(t *testing.T) {
 	s := beginCrowd(t, 0)
 	dead := s.resting[0]
