@@ -74,6 +74,11 @@ func TestAHandshakeOutlastsItsRequest(t *testing.T) {
 	})
 }
 
+func TestStatusGetsPastAHungMemberBehindABalancer(t *testing.T) {
+	t.Parallel()
+	netproxy.TestHungMember(t, startServer(t, 1).Endpoints()[0], func(addr string) (*store.Cluster, error) { return etcd.Open("etcd://" + addr) })
+}
+
 func TestALoginOutlastsItsRequest(t *testing.T) {
 	t.Parallel()
 	server := startServer(t, 1)

@@ -55,7 +55,7 @@ func (h *handshakes) trace() *httptrace.ClientTrace {
 
 func (h *handshakes) isUnderWay(ctx context.Context) bool {
 	began := h.unanswered.Load()
-	return began != nil && !redial.MayRepeat(ctx, *began)
+	return began != nil && !redial.MayRepeatHandshake(ctx, *began)
 }
 
 // reconnectAndList lists on new connections, because the server of the last Watch may hang and yet answer
@@ -66,7 +66,7 @@ func (s *kubernetesStore) reconnectAndList(ctx context.Context, options meta.Lis
 		return s.list(ctx, options)
 	}
 	pools := s.transport.candidates(func(created time.Time) bool {
-		return redial.MayRepeat(ctx, created) && !s.handshakes.isUnderWay(ctx)
+		return redial.MayRepeatHandshake(ctx, created) && !s.handshakes.isUnderWay(ctx)
 	})
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -15,7 +15,9 @@ var ScanPause = scanPause
 
 func NewSource(db *sql.DB, table string) *Source {
 	log := slog.New(slog.DiscardHandler)
-	return &source{pool: newPool(db, store.DefaultTTL, maxRefreshInterval, log), table: tableName(table), ttl: store.DefaultTTL, log: log}
+	s := &source{table: tableName(table), ttl: store.DefaultTTL, log: log}
+	s.pool = newPool(db, s, maxRefreshInterval)
+	return s
 }
 
 func (s *source) Table() string { return s.table.String() }

@@ -42,7 +42,8 @@ const (
 //     Replication, such a node also keeps changing servers, which pauses new leases.
 //   - After a fail-over, the node needs a working connection from the pool. Give your queries
 //     deadlines, so that hanging queries cannot fill the pool. Call SetConnMaxIdleTime, because
-//     each stale connection costs the node a retry.
+//     a stale connection can cost the node a retry. A node without a reserved connection stays on
+//     a former primary for as long as the pool does.
 //   - If half of the pool is in use, a proxy that accepts connections while it has no server behind
 //     it can delay the node's recovery by up to a minute or a TTL.
 //   - Never return a connection to the pool with an open transaction, as db.Exec("BEGIN") does,
@@ -60,7 +61,7 @@ func New(db *sql.DB, table string, opts ...store.Option) (*store.Cluster, error)
 	if err != nil {
 		return nil, err
 	}
-	s.pool = newPool(db, s.ttl, min(s.ttl, maxRefreshInterval), s.log)
+	s.pool = newPool(db, s, min(s.ttl, maxRefreshInterval))
 	return store.New(store.NewPoller(s, o.PollInterval), o)
 }
 
@@ -100,7 +101,7 @@ func Open(url string, opts ...store.Option) (*store.Cluster, error) {
 	db := sql.OpenDB(connector)
 	db.SetConnMaxLifetime(connLifetime)
 	db.SetConnMaxIdleTime(spareIdleTime)
-	s.pool, s.ownsDB = newPool(db, s.ttl, connLifetime, s.log), true
+	s.pool, s.ownsDB = newPool(db, s, connLifetime), true
 	s.pool.logins.files = c.credentialFiles()
 	return store.New(store.NewPoller(s, o.PollInterval), o)
 }

@@ -88,6 +88,20 @@ func parseIdentity(columns []string) (identity, error) {
 	return identity{serverID: columns[1], startTime: columns[2]}, nil
 }
 
+// isSameServer reports whether conn leads to the server of the last read, if there was one.
+func (s *source) isSameServer(ctx context.Context, conn *sql.Conn) (bool, error) {
+	last := s.lastServer.Load()
+	if last == nil {
+		return true, nil
+	}
+	row, err := queryRow(ctx, conn, s.dialect.Load().identityColumns())
+	if err != nil {
+		return false, err
+	}
+	id, err := parseIdentity(row)
+	return id.String() == *last, err
+}
+
 // parseState parses identityColumns followed by settingsColumns.
 func parseState(columns []string) (identity, settings, error) {
 	id, err := parseIdentity(columns[:3])

@@ -22,6 +22,7 @@ type source struct {
 	history     history
 	dialect     atomic.Pointer[dialect] // set by the first read of each watch
 	adjustReads atomic.Bool             // a connection of the pool had settings that allow no plain read
+	lastServer  atomic.Pointer[string]  // the Snapshot.Server of the last read
 	lastScan    atomic.Pointer[tableScan]
 	cache       sqlstore.Cache
 }

@@ -66,17 +66,18 @@ func (s *natsStore) connect(ctx context.Context) (*activeConn, error) {
 	if s.conn != nil && !s.conn.IsClosed() && s.conn.active.Err() == nil {
 		return s.conn, nil
 	}
-	c, err := s.conns.Connect(ctx)
+	c, err := s.slow.FirstToAnswer(ctx, s.logins.Take)
 	if err != nil {
 		if progress := s.dialer.progress.Load(); progress != nil && ctx.Err() != nil {
 			err = *progress
 		}
 		return nil, err
 	}
+	s.logins.Cancel() // a kept connection may have answered first
 
 	active, end := context.WithCancel(s.life)
 	s.conn = &activeConn{c, active, sync.OnceFunc(func() {
-		s.conns.Keep(c, func(ctx context.Context) error { return s.probe(ctx, c) })
+		s.slow.Keep(c, func(ctx context.Context) error { return s.probe(ctx, c) })
 		end()
 	})}
 	chosen := s.conn

@@ -122,7 +122,7 @@ func (d *dialer) login(ctx context.Context, server, serverName string) (*nats.Co
 	}
 	var running sync.WaitGroup
 	defer running.Wait()
-	return redial.Login(ctx, &running, func(ctx context.Context, progress *redial.Progress) (*nats.Conn, error) {
+	return redial.HedgeLogin(ctx, &running, func(ctx context.Context, progress *redial.Progress) (*nats.Conn, error) {
 		return connectTo(ctx, o, progress)
 	}, (*nats.Conn).Close)
 }
@@ -221,18 +221,23 @@ func (a *attempt) Dial(network, address string) (net.Conn, error) {
 	conn, err := (&net.Dialer{Timeout: a.limit}).DialContext(a.ctx, network, address)
 	if err == nil {
 		a.keep = context.AfterFunc(a.ctx, func() { _ = conn.Close() })
-		a.progress.Connected(conn.RemoteAddr().String(), a.lookup, redial.HandshakePatience)
+		a.reportHandshake(conn.RemoteAddr().String())
 	}
 	return conn, err
+}
+
+func (a *attempt) reportHandshake(address string) {
+	began := time.Now()
+	a.progress.ConnectedWithVeto(address, a.lookup, 0, func() bool { return redial.MayRepeatHandshake(a.ctx, began) })
 }
 
 // connectTo connects, unless ctx is done before. It does not wait for a lookup of the name, or for
 // a dialer of the program, which cannot be interrupted.
 func connectTo(ctx context.Context, o nats.Options, progress *redial.Progress) (*nats.Conn, error) {
-	progress.Waiting(redial.HandshakePatience)
-	a := &attempt{ctx: ctx, limit: cmp.Or(o.Timeout, nats.DefaultTimeout), keep: func() bool { return true }}
+	a := &attempt{ctx: ctx, progress: progress, limit: cmp.Or(o.Timeout, nats.DefaultTimeout), keep: func() bool { return true }}
+	a.reportHandshake("") // a dialer of the program reports nothing
 	if o.CustomDialer == nil && o.Dialer == nil && o.AllowMultipathTCP == nil {
-		a.progress, a.lookup = progress, redial.LookupOf(hostOf(o.Url))
+		a.lookup = redial.LookupOf(hostOf(o.Url))
 		o.CustomDialer, o.Timeout = a, keepTime
 	}
 	var conn *nats.Conn

@@ -126,6 +126,6 @@ func open(d *dialer, bucket jetstream.KeyValueConfig, o store.Options) (*store.C
 		dialer:     d,
 	}
 	s.life, s.end = context.WithCancel(context.Background())
-	s.conns = redial.NewReconnector(s.login, (*connection).Close)
+	s.logins, s.slow = redial.NewSharedLogin(s.login, (*connection).Close), redial.NewSlowConns((*connection).Close)
 	return store.New(s, o)
 }

@@ -59,7 +59,8 @@ type natsStore struct {
 	warnOnce sync.Once
 
 	dialer     *dialer
-	conns      *redial.Reconnector[*connection]
+	logins     *redial.SharedLogin[*connection]
+	slow       *redial.SlowConns[*connection]
 	connecting chan struct{} // has room for one, and so locks conn
 	conn       *activeConn   // nil before the first login
 
@@ -147,6 +148,7 @@ func (s *natsStore) Close() error {
 	}
 	s.end()
 	s.pinging.Wait()
-	s.conns.Close()
+	s.logins.Close()
+	s.slow.Close()
 	return nil
 }

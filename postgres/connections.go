@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
 
 	"highlander/internal/connect/redial"
@@ -11,60 +10,32 @@ import (
 
 // connections provides the connections on which a node reads and writes.
 type connections struct {
-	ttl    time.Duration
-	logins *redial.Logins[conn]
-	slow   *redial.SlowConns[conn]
-	spare  *slot
-
-	// The spare connection must not take the login for which reconnect waits.
-	reconnecting atomic.Int32
-	cancelSpare  atomic.Pointer[context.CancelFunc]
-
-	// isPoolFull reports whether a login has to wait for a place in the program's pool. It may be nil.
-	isPoolFull func() bool
+	ttl     time.Duration
+	primary *redial.Primary[conn]
+	spare   *slot
 }
 
 func newConnections(connect func(context.Context) (conn, error), ttl time.Duration) *connections {
-	return &connections{ttl: ttl, logins: redial.NewLogins(connect, conn.close), slow: redial.NewSlowConns(conn.close), spare: newSlot(spareIdleTime)}
+	return &connections{ttl: ttl, primary: redial.NewPrimary(connect, conn.close), spare: newSlot(spareIdleTime)}
 }
 
-// reconnect returns a new connection, or an earlier one if that answers first.
+// reconnect returns a new connection, or a stopgap: see [redial.Primary].
 func (cs *connections) reconnect(ctx context.Context) (conn, error) {
-	cs.reconnecting.Add(1)
-	defer cs.reconnecting.Add(-1)
-	if cancel := cs.cancelSpare.Load(); cancel != nil {
-		(*cancel)()
-	}
-
 	if c := cs.spare.takeIdle(); c != nil { // it may lead to a former primary too
 		cs.keep(c)
 	}
-	return cs.slow.Connect(ctx, func(ctx context.Context) (conn, error) {
-		if cs.isPoolFull != nil && cs.isPoolFull() {
-			cs.slow.Drop()
-		}
-		return cs.logins.Take(ctx)
-	})
+	return cs.primary.Connect(ctx)
 }
 
-// keep sets aside a connection that may have fallen silent.
+// keep sets aside a connection that is outdated, or may have fallen silent.
 func (cs *connections) keep(c conn) {
-	cs.slow.Keep(c, func(ctx context.Context) error { return c.exec(ctx, "select") })
+	cs.primary.Keep(c, func(ctx context.Context) error { return c.exec(ctx, "select") })
 }
 
 // offerSpare is [sqlstore.OfferSpare]. Whoever receives the connection must call use with cs.spare.
 func (cs *connections) offerSpare(ctx context.Context) (_ <-chan conn, stop func()) {
-	acquire := func(ctx context.Context) (conn, error) { return cs.spare.acquire(ctx, cs.openSpare) }
-	return sqlstore.OfferSpare(ctx, cs.ttl, cs.slow, acquire, cs.spare.release)
-}
-
-func (cs *connections) openSpare(ctx context.Context) (conn, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	if cs.cancelSpare.Store(&cancel); cs.reconnecting.Load() > 0 {
-		cancel()
-	}
-	return cs.logins.Take(ctx)
+	acquire := func(ctx context.Context) (conn, error) { return cs.spare.acquire(ctx, cs.primary.Spare) }
+	return sqlstore.OfferSpare(ctx, cs.ttl, cs.primary, acquire, cs.spare.release)
 }
 
 // use calls f with c, which the caller has received from a slot, and releases the slot. If c is nil,
@@ -77,7 +48,7 @@ func (cs *connections) use(ctx context.Context, from *slot, c conn, f func(conn)
 		}
 	}
 
-	patient := &patientConn{conn: c, slow: cs.slow}
+	patient := &patientConn{conn: c, slow: cs.primary.SlowConns}
 	switch err = f(patient); {
 	case patient.keptAfter != nil:
 		c = nil
@@ -91,9 +62,8 @@ func (cs *connections) use(ctx context.Context, from *slot, c conn, f func(conn)
 
 // close is called when no statement runs any more.
 func (cs *connections) close() {
-	cs.logins.Close()
 	cs.spare.close()
-	cs.slow.Close()
+	cs.primary.Close()
 }
 
 // patientConn is a connection that stays open when a statement times out. It then belongs to slow, and

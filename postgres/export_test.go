@@ -47,8 +47,8 @@ func observeQueries(s store.Store, observe func(sql string, result []byte)) *sou
 	source := s.(*postgresStore).polling.source
 	source.main.closeIdle()
 	source.conns.spare.closeIdle()
-	source.conns.logins.Close()
-	source.conns.logins = redial.NewLogins(func(ctx context.Context) (conn, error) {
+	source.conns.primary.Close()
+	source.conns.primary = redial.NewPrimary(func(ctx context.Context) (conn, error) {
 		c, err := s.(*postgresStore).connector.connect(ctx)
 		return observedConn{c, observe}, err
 	}, conn.close)
@@ -72,4 +72,4 @@ func SetRecreateDelay(s store.Store, d time.Duration) {
 }
 
 // CloseKept closes the connections that a store has kept after the end of its watch.
-func CloseKept(s store.Store) { s.(*postgresStore).conns.slow.Close() }
+func CloseKept(s store.Store) { s.(*postgresStore).conns.primary.SlowConns.Close() }

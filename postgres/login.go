@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -18,11 +19,11 @@ import (
 
 // A step of a login that takes longer than its patience goes on, and a second login begins beside it.
 const (
-	// authenticationPatience is for a proxy that accepts a connection and has no server for it.
-	authenticationPatience = 2*time.Second - redial.Prompt
+	// firstReplyPatience is for a proxy that accepts a connection and has no server for it.
+	firstReplyPatience = 2*time.Second - redial.Prompt
 
-	// handshakePatience applies once the server has begun to authenticate. It is only slow then.
-	handshakePatience = 15 * time.Second
+	// authenticationPatience applies once the server has begun to authenticate. It is only slow then.
+	authenticationPatience = 15 * time.Second
 
 	// statementPatience is for a pooler that sends the first statement to a server that is gone. Such a
 	// pooler authenticates at once. A server that is overloaded does not, and a second login would only
@@ -40,7 +41,7 @@ type connecting struct{}
 func (c *connector) connectToHost(ctx context.Context, host *pgx.ConnConfig) (*pgxConn, error) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	return redial.Login(ctx, &running, func(ctx context.Context, progress *redial.Progress) (*pgxConn, error) {
+	return redial.HedgeLogin(ctx, &running, func(ctx context.Context, progress *redial.Progress) (*pgxConn, error) {
 		return c.login(ctx, host.Copy(), progress)
 	}, (*pgxConn).close)
 }
@@ -100,18 +101,30 @@ func reportProgress(config *pgx.ConnConfig, progress *redial.Progress) {
 		if err == nil {
 			connectedAt = time.Now()
 			reportConnected = func(patience time.Duration) { progress.Connected(addr, lookupAgain, patience) }
-			reportConnected(authenticationPatience)
+			reportConnected(firstReplyPatience)
 		}
 		return conn, err
 	}
 
+	// The server has also answered if it has agreed to TLS, whose handshake takes long in an overload.
+	afterConnect := config.AfterNetConnect
+	config.AfterNetConnect = func(ctx context.Context, c *pgconn.Config, conn net.Conn) (net.Conn, error) {
+		if _, isTLS := conn.(*tls.Conn); isTLS && c.SSLNegotiation != "direct" {
+			reportConnected(authenticationPatience)
+		}
+		if afterConnect == nil {
+			return conn, nil
+		}
+		return afterConnect(ctx, c, conn)
+	}
+
 	build := config.BuildFrontend
 	config.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
-		return build(firstAnswer{r, sync.OnceFunc(func() { reportConnected(handshakePatience) })}, w)
+		return build(firstAnswer{r, sync.OnceFunc(func() { reportConnected(authenticationPatience) })}, w)
 	}
 
 	config.ValidateConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
-		progress.Waiting(max(statementPatience, slowLoginFactor*time.Since(connectedAt)))
+		progress.Admitted(max(statementPatience, slowLoginFactor*time.Since(connectedAt)))
 		return validate(ctx, conn)
 	}
 }

@@ -24,7 +24,7 @@ func countLogins(t *testing.T, greeting string, authentication time.Duration) in
 	var logins atomic.Int32
 	var running sync.WaitGroup
 	defer running.Wait()
-	_, err := redial.Login(t.Context(), &running, func(ctx context.Context, progress *redial.Progress) (net.Conn, error) {
+	_, err := redial.HedgeLogin(t.Context(), &running, func(ctx context.Context, progress *redial.Progress) (net.Conn, error) {
 		logins.Add(1)
 		var config pgx.ConnConfig
 		config.DialFunc = func(context.Context, string, string) (net.Conn, error) { return &net.UnixConn{}, nil }

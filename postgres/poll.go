@@ -72,6 +72,10 @@ func (s *source) use(ctx context.Context, f func(conn) error) error {
 	select {
 	case c := <-s.main.free:
 		stop()
+		if c != nil && s.conns.primary.IsOutdated(ctx) {
+			s.conns.keep(c)
+			c = nil
+		}
 		return s.conns.use(ctx, s.main, c, f)
 	case c := <-spare:
 		stop()

@@ -54,9 +54,9 @@ func (l *locator) connect(ctx context.Context) (*pool, error) {
 	return primary, err
 }
 
-func (l *locator) poolFor(primary *pool) *pool {
+func (l *locator) poolFor(primary *pool, isOutdated bool) *pool {
 	// Each idle connection to a server that has vanished would cost a timeout.
-	if primary.silent.Load() || primary.life.Err() != nil {
+	if isOutdated || primary.isMixed.Load() || primary.silent.Load() || primary.life.Err() != nil {
 		return l.newPool(primary.addr)
 	}
 	return primary
@@ -73,6 +73,8 @@ func (l *locator) release(p *pool) {
 		p.close()
 	}
 }
+
+func (l *locator) hidesFull() bool { return l.tls != nil }
 
 func (l *locator) usesSentinel() bool { return l.sentinel.Load() }
 
@@ -121,7 +123,7 @@ func (l *locator) shouldStay(ctx context.Context, found survey) bool {
 		return false
 	}
 	hello := redis.NewMapStringInterfaceCmd(ctx, "hello")
-	client := l.poolFor(l.primary.Load())
+	client := l.poolFor(l.primary.Load(), false)
 	defer l.release(client)
 	ctx, cancel := context.WithTimeout(ctx, client.timeout)
 	defer cancel()

@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"highlander/internal/connect/redial"
 )
 
 const (
@@ -25,6 +28,7 @@ type pool struct {
 	timeout time.Duration // after which the server counts as silent
 	answers atomic.Int64  // counts the requests that have succeeded
 	silent  atomic.Bool   // the server has not answered in time since the last of them
+	isMixed atomic.Bool   // it has reached two servers, so any of its connections may lead to a former primary
 
 	// These are zero for a client of the program.
 	addr  string
@@ -80,6 +84,38 @@ func (p *pool) request(ctx context.Context, do func(context.Context) error) erro
 // ping sends a request that takes no further right.
 func (p *pool) ping(ctx context.Context, hash string) error {
 	return p.request(ctx, func(ctx context.Context) error { return p.HLen(ctx, hash).Err() })
+}
+
+// closeOutdated closes the idle connections of a program's client that may lead to a former primary. A new
+// subscription always dials, but reads and writes would stay on those connections.
+//
+// After a mere stall it closes only the few connections that the node would use next, because the program would
+// have to log in to a slow server again. Clients of Sentinel and Redis Cluster follow a fail-over by themselves.
+func (p *pool) closeOutdated(ctx context.Context, hash string) {
+	client, ok := p.UniversalClient.(*redis.Client)
+	if !ok || !p.isProgramClient() || (programClient{p}).usesSentinel() {
+		return
+	}
+	var count uint32
+	if idle := client.PoolStats().IdleConns; p.isMixed.Swap(false) {
+		count = idle
+	} else if redial.NeedsNewConn(ctx) {
+		count = min(idle, 2*maxRequests)
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, redial.Prompt/2)
+	defer cancel()
+	var closing sync.WaitGroup
+	for range count {
+		closing.Go(func() {
+			_ = call(ctx, func() error { // a silent connection has left the pool, too
+				conn := client.EphemeralConn()
+				conn.HLen(ctx, hash) // the first command takes a connection
+				return conn.Close()
+			})
+		})
+	}
+	closing.Wait()
 }
 
 // afterSilence calls f if no request succeeds within the timeout, unless stop is called first.

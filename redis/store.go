@@ -31,6 +31,7 @@ import (
 
 	"highlander/internal/connect/redial"
 	"highlander/internal/connect/servererr"
+	"highlander/internal/hooks"
 	"highlander/store"
 )
 
@@ -48,8 +49,8 @@ type source interface {
 	connect(ctx context.Context) (*pool, error)
 
 	// poolFor returns the pool for a new subscription: primary, or a new pool if its connections may be
-	// dead. adopt makes that the pool of the primary, and release closes it unless it is.
-	poolFor(primary *pool) *pool
+	// dead or outdated. adopt makes that the pool of the primary, and release closes it unless it is.
+	poolFor(primary *pool, isOutdated bool) *pool
 	adopt(*pool)
 	release(*pool)
 
@@ -59,6 +60,10 @@ type source interface {
 
 	// explainLogin adds the host and the likely cause to the error of a login.
 	explainLogin(host string, err error) error
+
+	// hidesFull reports whether the refusal of a full server looks like a closed connection, as it does from a
+	// proxy without a server.
+	hidesFull() bool
 
 	// usesSentinel reports whether Sentinels choose the server. It is known once connect has succeeded.
 	usesSentinel() bool
@@ -72,7 +77,7 @@ type redisStore struct {
 	hash    string // the key of all records
 	channel string // of their changes
 
-	subscriptions *redial.Reconnector[*subscription]
+	subscriptions *redial.Primary[*subscription]
 
 	log         *slog.Logger
 	logNoRunID  sync.Once
@@ -113,6 +118,11 @@ func (s *redisStore) Swap(ctx context.Context, records ...store.Record) error {
 	to, err := s.writeTarget(ctx)
 	if err != nil {
 		return s.explain(err)
+	}
+
+	if to.endWatch != nil && !to.disconnected && hooks.RoleOf(ctx) != hooks.NoNode && s.subscriptions.IsOutdated(ctx) {
+		to.endWatch(errOutdated)
+		return nil // the node repeats a write that its watch does not report
 	}
 
 	run, mayCallInfo := to.run, true
@@ -189,9 +199,12 @@ func (p programClient) connect(ctx context.Context) (*pool, error) {
 	return p.client, nil
 }
 
-func (programClient) poolFor(primary *pool) *pool { return primary }
-func (programClient) adopt(*pool)                 {}
-func (programClient) release(*pool)               {}
+func (programClient) poolFor(primary *pool, _ bool) *pool { return primary }
+func (programClient) adopt(*pool)                         {}
+func (programClient) release(*pool)                       {}
+
+// hidesFull is true because the client has no fullHook.
+func (programClient) hidesFull() bool { return true }
 
 func (programClient) explainLogin(_ string, err error) error { return markCause(err) }
 

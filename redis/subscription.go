@@ -14,7 +14,7 @@ import (
 	"highlander/internal/connect/redial"
 )
 
-// loginPatience is how long a holder waits for a step of a login before it begins another login.
+// loginPatience is how long a node waits for a step of a login before it begins another login.
 const loginPatience = 1250 * time.Millisecond
 
 // subscription is a connection that receives the changes. It can outlast a Watch.
@@ -42,11 +42,14 @@ func (s *redisStore) login(ctx context.Context) (*subscription, error) {
 	running.Go(func() { end(s.source.awaitMove(ctx, primary, nil)) })
 
 	var subscribed atomic.Int32
-	sub, err := redial.Login(ctx, &running, func(ctx context.Context, progress *redial.Progress) (*subscription, error) {
+	sub, err := redial.HedgeLogin(ctx, &running, func(ctx context.Context, progress *redial.Progress) (*subscription, error) {
 		return s.tryLogin(ctx, primary, progress, &subscribed)
 	}, s.unsubscribe)
 	if primary.isProgramClient() { // it cannot be replaced
 		primary.silent.Store(isTimeout(err))
+	}
+	if err == nil {
+		primary.closeOutdated(ctx, s.hash)
 	}
 	return sub, err
 }
@@ -57,7 +60,7 @@ func (s *redisStore) tryLogin(ctx context.Context, primary *pool, progress *redi
 	}
 	progress.Waiting(primary.timeout + loginPatience) // the dialer of a program reports nothing
 
-	sub := &subscription{pool: s.source.poolFor(primary), channel: s.channel, received: make(chan any)}
+	sub := &subscription{pool: s.source.poolFor(primary, redial.NeedsNewConn(ctx)), channel: s.channel, received: make(chan any)}
 	sub.life, sub.end = context.WithCancelCause(withDialReport(context.Background(), func(conn net.Conn, lookup redial.Lookup) {
 		progress.Connected(conn.RemoteAddr().String(), lookup, loginPatience)
 		context.AfterFunc(sub.life, func() { _ = conn.Close() }) // go-redis cannot interrupt a login

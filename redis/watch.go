@@ -27,6 +27,9 @@ var errMissed = errors.New("changes were missed, or records were changed by hand
 
 var errMoved = errors.New("the primary has changed")
 
+// errOutdated ends a Watch whose connection may lead to a former primary. It is not reported.
+var errOutdated = errors.New("the connection is outdated")
+
 // quietInterval is how long a subscription may be quiet before the server is asked for a sign of life.
 const quietInterval = 2 * time.Second
 
@@ -64,6 +67,9 @@ func (s *redisStore) Watch(ctx context.Context, tell func(store.Changes)) error 
 	if isTimeout(err) || (isReplaced && reports == 0) {
 		sub.pool.silent.Store(true)
 	}
+	if errors.Is(err, errNewRun) {
+		sub.pool.isMixed.Store(true)
+	}
 	if !isReplaced {
 		s.markDisconnected()
 	}
@@ -73,6 +79,9 @@ func (s *redisStore) Watch(ctx context.Context, tell func(store.Changes)) error 
 		s.unsubscribe(sub)
 	} else {
 		s.keep(sub)
+	}
+	if errors.Is(err, errOutdated) {
+		return nil
 	}
 	return s.explain(err)
 }
@@ -93,7 +102,7 @@ func (s *redisStore) watch(ctx context.Context, sub *subscription, on *target, t
 	}
 	tell(store.Changes{All: true, Forgot: forgot, Records: now.records})
 
-	for {
+	for !s.subscriptions.IsOutdated(ctx) {
 		received, err := sub.receive(ctx)
 		if err != nil {
 			return err
@@ -116,6 +125,7 @@ func (s *redisStore) watch(ctx context.Context, sub *subscription, on *target, t
 			tell(store.Changes{Records: changed})
 		}
 	}
+	return errOutdated
 }
 
 // warnOfUnfencedPrimary logs one warning if the primary would still accept writes after the

@@ -41,10 +41,12 @@ type Cluster struct {
 	forgot    atomic.Bool  // the store may have lost writes, and the node does not know yet
 	leasesEnd atomic.Int64 // leasing.Ready.LeasesEnd
 	holding   atomic.Bool  // a child runs here, and stops unless the session is renewed
+	hasJoined atomic.Bool  // the node has begun to write its session
 	ridingOut atomic.Bool  // leasing.Node.IsRidingOut
 	lossCause atomic.Value // the leasing.Loss.Cause of the last lost lease
 	stop      stopDeadline
 	diagnosis diagnosis
+	stalls    stalls
 
 	reconnectWindow atomic.Int64  // leasing.Node.ReconnectWindow
 	asked           chan struct{} // has room for one: a question waits for the watch
@@ -123,7 +125,7 @@ func New(s Store, o Options) (*Cluster, error) {
 	if !o.WithoutProof {
 		c.prover, _ = s.(DeathProver)
 	}
-	c.ctx, c.cancel = context.WithCancel(hooks.WithRole(context.Background(), c.role))
+	c.ctx, c.cancel = context.WithCancel(hooks.WithStall(hooks.WithRole(context.Background(), c.role), c.stalls.load))
 	return c, nil
 }
 
@@ -140,8 +142,11 @@ func (c *Cluster) role() hooks.Role {
 	case <-c.closing:
 		return hooks.Holding
 	default:
-		return hooks.Standby
 	}
+	if !c.hasJoined.Load() {
+		return hooks.Visiting
+	}
+	return hooks.Standby
 }
 
 // Node implements highlander.Cluster.

@@ -106,6 +106,11 @@ func (c *Cluster) step() leasing.Instant {
 	ready := c.node.Ready()
 	c.reconnectWindow.Store(int64(c.node.ReconnectWindow()))
 
+	c.stalls.checkHolders(c.node)
+	if ready.Renewed {
+		c.stalls.noteRenewal()
+	}
+
 	for _, r := range ready.Writes {
 		c.writes.add(r, c.isUrgent())
 	}

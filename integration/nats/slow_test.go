@@ -98,6 +98,12 @@ func TestDistantServer(t *testing.T) {
 	forEachWay(t, func(t *testing.T, s slowserver.Server) { s.TestDistant(t, 1) })
 }
 
+func TestStatusGetsPastAHungMemberBehindABalancer(t *testing.T) {
+	t.Parallel()
+	server := startConfigured(t, servers.FreeAddr(), withJetStream)
+	netproxy.TestHungMember(t, server.addr, func(addr string) (*store.Cluster, error) { return nats.Open("nats://" + addr) })
+}
+
 func TestFullServerIsNamed(t *testing.T) {
 	t.Parallel()
 	secured, plain := startSlow(t, "Open"), startConfigured(t, servers.FreeAddr(), withJetStream, "max_connections: 1")

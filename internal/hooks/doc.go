@@ -7,7 +7,7 @@
 //     clusters implement in the same way, such as [Ending] and [HiddenID].
 //   - A singleton to its cluster: [SetIneligible].
 //   - Singletons and supervisors to the command, ui and metrics: [Tree], [CheckWrite] and [WithAlarm].
-//   - A node to its store: [Role], and in return [SingleRight].
+//   - A node to its store: [Role] and [Stall], and in return [SingleRight].
 //   - A simulation to packages gossip and store: [NewPort] and [CrowdSizer].
 //
 // The root package imports hooks, so hooks cannot name its types.

@@ -7,10 +7,11 @@ type Role int
 
 // The roles, from the most urgent.
 const (
-	NoNode  Role = iota // the call is a single request, and no watch may be running
-	Holding             // a child or a stop depends on the next write
-	Standby             // the store should spare the server
-	Resting             // a standby in a crowd
+	NoNode   Role = iota // the call is a single request, and no watch may be running
+	Holding              // a child or a stop depends on the next write
+	Visiting             // the node is starting or only looks, as "highlander status" does, so a caller waits
+	Standby              // the store should spare the server
+	Resting              // a standby in a crowd
 )
 
 type roleKey struct{}

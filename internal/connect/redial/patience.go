@@ -7,33 +7,25 @@ import (
 	"highlander/internal/hooks"
 )
 
-// An address that accepts a dial and then is silent is either a slow server, which every further login
-// slows down more, or a proxy whose server is gone, where only a new connection helps. A node cannot tell
-// which. So it waits long, unless the wait could cost it a lease.
+// An address that accepts a dial and then is silent is either a slow server, which every further login slows
+// down more, or a proxy whose server is gone, where only a new connection helps. These are the times for which
+// a node waits before it tries a new connection.
 //
 // Attempts are checked every [Interval], so each value is a little less than the time between two attempts.
 const (
-	// HandshakePatience is a holder's patience with a server whose logins are cheap.
-	HandshakePatience = 900 * time.Millisecond
-
+	urgentPatience  = 900 * time.Millisecond
 	standbyPatience = 8500*time.Millisecond - Prompt
 	restingPatience = 12*time.Second - Prompt
 )
 
-// patienceOf returns how long the node of ctx waits for a step for which a holder waits for ofHolder.
-func patienceOf(ctx context.Context, ofHolder time.Duration) time.Duration {
-	switch {
-	case ofHolder <= Prompt: // a dial, which costs the server nothing
-	case hooks.IsResting(ctx):
-		return max(ofHolder, restingPatience)
-	case hooks.IsStandby(ctx):
-		return max(ofHolder, standbyPatience)
+// MayRepeatHandshake reports whether the node of ctx may repeat a handshake that began at the given time. It
+// lets standbys be late, so it is only for servers that cannot have a former primary.
+func MayRepeatHandshake(ctx context.Context, began time.Time) bool {
+	patience := urgentPatience
+	if hooks.IsResting(ctx) {
+		patience = restingPatience
+	} else if hooks.IsStandby(ctx) {
+		patience = standbyPatience
 	}
-	return ofHolder
-}
-
-// MayRepeat reports whether the node of ctx may repeat a handshake that began at the given time. It is for
-// clients that connect by themselves, and so cannot use [Login].
-func MayRepeat(ctx context.Context, began time.Time) bool {
-	return time.Since(began) >= patienceOf(ctx, HandshakePatience)
+	return time.Since(began) >= patience
 }

@@ -1,15 +1,3 @@
-// Package redial connects to a server whose address may be silent, or whose name may move.
-//
-// In the fail-over of a managed database, the old address falls silent, and later the name moves.
-// A single attempt would keep waiting for the old address, and a short timeout would fail on a slow
-// link. So further attempts begin beside an unanswered one, each resolves the name again, and the
-// first that succeeds is used.
-//
-// [Race] starts attempts by the clock, which suits those that cost the server little. [Login] starts
-// one only when the previous one has stalled.
-//
-// The server may also be just slow or full. So [Logins] lets a login outlast its caller, and [SlowConns]
-// keeps the old connection until that login has succeeded.
 package redial
 
 import (

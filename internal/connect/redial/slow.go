@@ -3,6 +3,7 @@ package redial
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"highlander/internal/connect/servererr"
@@ -10,13 +11,6 @@ import (
 )
 
 const (
-	// strainedLoginInterval is the time between two logins while the server itself times requests out, as
-	// under a lock. A new connection does no better then, unless the server's name has moved.
-	strainedLoginInterval = 15 * time.Second
-
-	// nextTimeoutWithin is how soon such a server answers again. Otherwise it counts as silent.
-	nextTimeoutWithin = 5 * time.Second
-
 	// A resting node waits for restingLoginDelay before it logs in, and skips the login up to maxRestingReuses
 	// times in a row if a kept connection answers. One login of each node can overload a small server.
 	restingLoginDelay = 3 * time.Second
@@ -25,33 +19,29 @@ const (
 	// handOverTime is enough for a connection that has answered, or whose watch is just ending, to be offered.
 	handOverTime = 20 * time.Millisecond
 
-	// fullPause is how long Connect waits for a slow connection after a full server has refused a login.
+	// fullPause is how long a node waits for a kept connection after a full server has refused a login.
 	fullPause = time.Second
 
-	// offerTime is how long a slow connection that has answered waits for a call of Connect.
-	offerTime = 15 * time.Second
+	// keepTime is how long a kept connection that has answered waits to be reused. See also dropLater.
+	keepTime = 15 * time.Second
 )
 
 // SlowConns keeps slow connections until a new one has logged in.
 //
-// A node cannot tell a slow server from an address that has fallen silent, so it logs in again after a
-// time-out. But a full or overloaded server serves only the connections that it already has, and most
-// clients close a connection when a request's context ends. So the request goes on without its caller,
-// and the node continues on whichever connection answers first.
+// A full or overloaded server serves only the connections that it already has, and most clients close a
+// connection when a request's context ends. So the request goes on without its caller, and its connection
+// can be reused once it has answered.
 //
 // All methods are safe for concurrent use.
 type SlowConns[C any] struct {
 	discard  func(C)
-	answered chan C // offers the kept connections whose requests have ended
+	answered chan C       // offers the kept connections whose requests have ended
+	reuses   atomic.Int32 // of kept connections since the last login
 	running  sync.WaitGroup
 
-	mu         sync.Mutex
-	kept       map[*request]bool
-	timedOutAt time.Time // when the server itself last timed a request out
-	refusedAt  time.Time // see NoteRefusal
-	keptAt     time.Time // when the last connection was kept
-	loginAt    time.Time // when the last login began beside a kept connection
-	reuses     int       // calls of Connect since the last login
+	mu     sync.Mutex
+	kept   map[*request]bool
+	keptAt time.Time // when the last connection was kept
 }
 
 // request is a call on a connection, which may outlast its caller.
@@ -87,8 +77,8 @@ func (s *SlowConns[C]) Call(ctx context.Context, conn C, f func(context.Context)
 	return true, err
 }
 
-// Keep takes over a connection that has been silent without a request, such as that of a watch. Connect
-// may return it once ping has succeeded.
+// Keep takes over a connection that has been silent without a request, such as the connection of a watch.
+// It can be reused once ping has succeeded.
 func (s *SlowConns[C]) Keep(conn C, ping func(context.Context) error) {
 	s.keep(conn, s.start(context.Background(), ping))
 }
@@ -98,11 +88,7 @@ func (s *SlowConns[C]) start(ctx context.Context, f func(context.Context) error)
 	r.ctx, r.abort = context.WithCancel(context.WithoutCancel(ctx))
 	s.running.Go(func() {
 		defer close(r.done)
-		if r.err = f(r.ctx); isServerTimeout(r.err) {
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			s.timedOutAt = time.Now()
-		}
+		r.err = f(r.ctx)
 	})
 	return r
 }
@@ -122,7 +108,7 @@ func (s *SlowConns[C]) keep(conn C, r *request) {
 	})
 }
 
-// offer waits for the end of a request, and reports whether Connect has taken its connection.
+// offer waits for the end of a request, and reports whether its connection was reused.
 func (s *SlowConns[C]) offer(conn C, r *request) bool {
 	<-r.done
 	if hasAnswered := r.err == nil || isServerTimeout(r.err); !hasAnswered || r.ctx.Err() != nil {
@@ -132,7 +118,7 @@ func (s *SlowConns[C]) offer(conn C, r *request) bool {
 	case s.answered <- conn:
 		return true
 	case <-r.ctx.Done():
-	case <-time.After(offerTime):
+	case <-time.After(keepTime):
 	}
 	return false
 }
@@ -142,9 +128,9 @@ func isServerTimeout(err error) bool {
 	return cause == servererr.Slow || cause == servererr.Locked
 }
 
-// Connect returns a new connection and closes the kept ones, or returns a kept connection that answers
+// FirstToAnswer returns a new connection and closes the kept ones, or returns a kept connection that answers
 // first. login must return soon after its context ends, and should mark an error as [servererr.Full].
-func (s *SlowConns[C]) Connect(ctx context.Context, login func(context.Context) (C, error)) (C, error) {
+func (s *SlowConns[C]) FirstToAnswer(ctx context.Context, login func(context.Context) (C, error)) (C, error) {
 	if conn, ok := s.reuse(ctx); ok {
 		return conn, nil
 	}
@@ -160,7 +146,7 @@ func (s *SlowConns[C]) Connect(ctx context.Context, login func(context.Context) 
 		result <- loginResult[C]{conn, err}
 	}()
 
-	// The login has a head start, because a kept connection may lead to a former primary.
+	// The login has a head start, because a kept connection may answer a ping and still be of no use.
 	var answered <-chan C
 	for headStart := time.After(Prompt); ; {
 		select {
@@ -185,39 +171,28 @@ func (s *SlowConns[C]) Connect(ctx context.Context, login func(context.Context) 
 	}
 }
 
-// reuse waits for a kept connection for as long as the server should be spared a login.
+// reuse lets a resting node wait for a kept connection.
 func (s *SlowConns[C]) reuse(ctx context.Context) (conn C, ok bool) {
-	for maySkip, _ := s.maySkipLogin(ctx); maySkip; {
-		conn, ok = s.await(ctx, handOverTime)
-		if _, until := s.maySkipLogin(ctx); ok || ctx.Err() != nil || !s.hasKept() || time.Now().After(until) {
-			break
-		}
+	if hooks.IsResting(ctx) && s.reuses.Add(1) <= maxRestingReuses {
+		end := time.Now().Add(handOverTime)
+		conn, ok = s.awaitWhile(ctx, func() bool { return time.Now().Before(end) || time.Since(s.lastKeptAt()) < restingLoginDelay })
 	}
-
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if ok {
-		s.reuses++
-	} else if len(s.kept) > 0 && ctx.Err() == nil {
-		s.reuses, s.loginAt = 0, time.Now()
+	if !ok {
+		s.reuses.Store(0)
 	}
 	return conn, ok
 }
 
-// maySkipLogin reports whether a kept connection is preferred to a new one, and until when it may answer.
-func (s *SlowConns[C]) maySkipLogin(ctx context.Context) (_ bool, until time.Time) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch {
-	case hooks.IsResting(ctx) && s.reuses < maxRestingReuses:
-		return true, s.keptAt.Add(restingLoginDelay)
-	case s.isTimingOut() && time.Since(s.loginAt) < strainedLoginInterval:
-		return true, s.timedOutAt.Add(nextTimeoutWithin)
+// awaitWhile returns a kept connection that answers while mayWait is true. It waits briefly even if no
+// connection is kept, because a new watch may start before the old watch has given its connection up.
+func (s *SlowConns[C]) awaitWhile(ctx context.Context, mayWait func() bool) (conn C, ok bool) {
+	for mayWait() && ctx.Err() == nil {
+		if conn, ok = s.await(ctx, handOverTime); ok || !s.hasKept() {
+			break
+		}
 	}
-	return false, time.Time{}
+	return conn, ok
 }
-
-func (s *SlowConns[C]) isTimingOut() bool { return time.Since(s.timedOutAt) < nextTimeoutWithin }
 
 // pauseAfter returns how long to wait for a kept connection after a login has failed. Most errors may
 // come from a fail-over, in which the next login must not be delayed.
@@ -244,19 +219,20 @@ func (s *SlowConns[C]) hasKept() bool {
 	return len(s.kept) > 0
 }
 
-// NoteRefusal records that the server has refused an additional connection.
-func (s *SlowConns[C]) NoteRefusal() {
+func (s *SlowConns[C]) lastKeptAt() time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.refusedAt = time.Now()
+	return s.keptAt
 }
 
-// IsServerStrained reports whether a connection is kept, or the server has just timed a request out or
-// refused a connection. Only Connect should log in then.
-func (s *SlowConns[C]) IsServerStrained() bool {
+// dropLater ends the kept requests after keepTime, because they may occupy the place that a login needs. Call it
+// when a login has failed. While logins hang too, the whole server may be hanging, and be full when it wakes.
+func (s *SlowConns[C]) dropLater() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.kept) > 0 || s.isTimingOut() || time.Since(s.refusedAt) < strainedLoginInterval
+	for r := range s.kept {
+		time.AfterFunc(keepTime, r.abort)
+	}
 }
 
 // Drop ends the requests of the kept connections, which are then closed.

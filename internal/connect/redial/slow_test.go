@@ -3,7 +3,6 @@ package redial_test
 import (
 	"context"
 	"errors"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -54,7 +53,7 @@ func TestSlowConnectionIsKeptUntilANewOneHasLoggedIn(t *testing.T) {
 		{"the server is full", outcome{after: 3900 * ms}, outcome{err: errFull}, "old", 900 * ms, false},
 		{"the server stays full and slow", outcome{after: never}, outcome{err: errFull}, "", time.Second, false},
 		{"a fail-over is under way", outcome{after: never}, outcome{err: errDown}, "", 20 * ms, false},
-		{"a former primary answers", outcome{after: 3001 * ms}, outcome{after: 200 * ms}, "new", 200 * ms, true},
+		{"both answer", outcome{after: 3001 * ms}, outcome{after: 200 * ms}, "new", 200 * ms, true},
 		{"the request fails", outcome{3500 * ms, errDown}, outcome{after: 2 * time.Second}, "new", 2 * time.Second, true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -69,10 +68,10 @@ func TestSlowConnectionIsKeptUntilANewOneHasLoggedIn(t *testing.T) {
 				}
 
 				start := time.Now()
-				got, err := slow.Connect(t.Context(), test.login.login)
+				got, err := slow.FirstToAnswer(t.Context(), test.login.login)
 				synctest.Wait()
 				if got != test.want || (err != nil) != (got == "") || time.Since(start) != test.wantTime || (len(closed) > 0) != test.wantClosed {
-					t.Errorf("Connect returns %q, %v after %v, and has closed %d connections", got, err, time.Since(start), len(closed))
+					t.Errorf("FirstToAnswer returns %q, %v after %v, and has closed %d connections", got, err, time.Since(start), len(closed))
 				}
 			})
 		})
@@ -83,25 +82,11 @@ func withRole(t *testing.T, role hooks.Role) context.Context {
 	return hooks.WithRole(t.Context(), func() hooks.Role { return role })
 }
 
-// The logins must not stop altogether: a former primary may stay locked.
-func TestLockedServerGetsFewLogins(t *testing.T) {
-	for role, want := range map[hooks.Role][]int{hooks.Holding: {2, 18, 34, 50, 66}, hooks.Resting: {62}} {
-		synctest.Test(t, func(t *testing.T) {
-			slow := redial.NewSlowConns(func(string) {})
-			defer slow.Close()
-			var seconds []int
-			for start := time.Now(); time.Since(start) < 70*time.Second; {
-				if isKept, err := slow.Call(t.Context(), "old", outcome{2 * time.Second, errLocked}.request); !isKept || !errors.Is(err, errLocked) {
-					t.Fatalf("Call returns %v, %v", isKept, err)
-				}
-				if conn, _ := slow.Connect(withRole(t, role), outcome{}.login); conn == "new" {
-					seconds = append(seconds, int(time.Since(start).Seconds()))
-				}
-			}
-			if !slices.Equal(seconds, want) {
-				t.Errorf("role %d logs in after %v s, want %v", role, seconds, want)
-			}
-		})
+func TestConnectionIsKeptWhenTheServerTimesARequestOut(t *testing.T) {
+	slow := redial.NewSlowConns(func(string) {})
+	defer slow.Close()
+	if isKept, err := slow.Call(t.Context(), "old", outcome{err: errLocked}.request); !isKept || !errors.Is(err, errLocked) {
+		t.Errorf("Call returns %v, %v", isKept, err)
 	}
 }
 
@@ -120,9 +105,9 @@ func TestRestingNodeLogsInOnlyIfItsConnectionStaysSilentOrFails(t *testing.T) {
 			defer slow.Close()
 			slow.Keep("old", test.ping.request)
 			start := time.Now()
-			got, err := slow.Connect(withRole(t, hooks.Resting), outcome{}.login)
+			got, err := slow.FirstToAnswer(withRole(t, hooks.Resting), outcome{}.login)
 			if took := time.Since(start); err != nil || (got == "new") != test.wantNew || took.Round(100*time.Millisecond) != test.wantTime {
-				t.Errorf("%+v: Connect returns %q, %v after %v", test, got, err, took)
+				t.Errorf("%+v: FirstToAnswer returns %q, %v after %v", test, got, err, took)
 			}
 		})
 	}

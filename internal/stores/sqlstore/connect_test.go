@@ -68,7 +68,7 @@ func TestConnectFollowsAName(t *testing.T) {
 				}
 				e.Move()
 			})
-			conn, err := sqlstore.NewConnector(ctx, db, &running).Connect(ctx)
+			conn, err := sqlstore.NewConnector(ctx, db, &running).Connect(ctx, false)
 			suite.Must(t, err)
 			suite.Must(t, conn.Close())
 		})
@@ -85,7 +85,7 @@ func TestADialThatTimesOutIsReportedAsSuch(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
 
-	_, err := sqlstore.NewConnector(t.Context(), db, &running).Connect(ctx)
+	_, err := sqlstore.NewConnector(t.Context(), db, &running).Connect(ctx, false)
 	if dial, ok := errors.AsType[*net.OpError](err); !ok || dial.Op != "dial" || !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("got %v, want the timeout of a dial", err)
 	}

@@ -44,6 +44,29 @@ func borrow(t *testing.T, db *sql.DB) *sql.Conn {
 	return borrowed
 }
 
+func TestBorrowNewLogsInAndLeavesTheIdleConnections(t *testing.T) {
+	for size, wantIdle := range map[int]int{0: 2, 2: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			db := openPool(t, server{loginTime: time.Second}, size)
+			for _, idle := range []*sql.Conn{borrow(t, db), borrow(t, db)} {
+				sqlstore.GiveBack(idle)
+			}
+
+			start := time.Now()
+			time.AfterFunc(100*time.Millisecond, func() {
+				if idle := db.Stats().Idle; idle != wantIdle {
+					t.Errorf("size %d: the program has %d connections during the login, want %d", size, idle, wantIdle)
+				}
+			})
+			fresh, err := sqlstore.BorrowNew(t.Context(), db)
+			if err != nil || time.Since(start) != time.Second {
+				t.Errorf("size %d: BorrowNew returns %v after %v, want a login", size, err, time.Since(start))
+			}
+			sqlstore.GiveBack(fresh)
+		})
+	}
+}
+
 // The pool serves 25 of 1,000 requests a second, so a single waiter would expect to wait for 40 s.
 func TestBorrowIsServedAheadOfABusyProgram(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -49,7 +49,7 @@ func reconnect(t *testing.T, db *sql.DB, firstTimeout time.Duration) (failed int
 	connector := sqlstore.NewConnector(t.Context(), db, &running)
 	for timeout := firstTimeout; ; failed++ {
 		ctx, cancel := context.WithTimeout(t.Context(), timeout)
-		conn, err := connector.Connect(ctx)
+		conn, err := connector.Connect(ctx, false)
 		cancel()
 		if err == nil {
 			suite.Must(t, conn.Close())

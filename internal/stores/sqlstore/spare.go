@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"highlander/internal/connect/redial"
-	"highlander/internal/connect/servererr"
 	"highlander/internal/hooks"
 )
 
@@ -16,18 +15,15 @@ import (
 //
 // A standby gets no spare connection, as no child depends on it. Nor does a node whose server is
 // known to be slow or full.
-func OfferSpare[C any](ctx context.Context, ttl time.Duration, slow *redial.SlowConns[C], acquire func(context.Context) (C, error), release func(C)) (_ <-chan C, stop func()) {
+func OfferSpare[C any](ctx context.Context, ttl time.Duration, primary *redial.Primary[C], acquire func(context.Context) (C, error), release func(C)) (_ <-chan C, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	offered, done := make(chan C), make(chan struct{})
 	timer := time.AfterFunc(min(ttl/32, time.Second), func() {
 		defer close(done)
-		if hooks.IsStandby(ctx) || slow.IsServerStrained() {
+		if hooks.IsStandby(ctx) || primary.IsStrained() {
 			return
 		}
 		conn, err := acquire(ctx)
-		if servererr.CauseOf(err) == servererr.Full {
-			slow.NoteRefusal()
-		}
 		if err != nil {
 			return
 		}

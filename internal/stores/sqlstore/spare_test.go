@@ -20,7 +20,7 @@ func TestOnlyAHolderThatIsNotReconnectingGetsASpareConnection(t *testing.T) {
 		want    int
 	}{{hooks.Holding, false, 1}, {hooks.Holding, true, 0}, {hooks.Standby, false, 0}, {hooks.Resting, false, 0}} {
 		synctest.Test(t, func(t *testing.T) {
-			slow := redial.NewSlowConns(func(int) {})
+			slow := redial.NewPrimary(nil, func(int) {})
 			defer slow.Close()
 			if test.hasSlow {
 				slow.Keep(0, func(context.Context) error { return nil })
@@ -44,19 +44,20 @@ func TestOnlyAHolderThatIsNotReconnectingGetsASpareConnection(t *testing.T) {
 
 func TestFullServerIsRarelyAskedForASpareConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		slow := redial.NewSlowConns(func(int) {})
 		logins := 0
 		refuse := func(context.Context) (int, error) {
 			logins++
 			return 0, servererr.Mark(errors.New("too many clients"), servererr.Full)
 		}
+		primary := redial.NewPrimary(refuse, func(int) {})
+		defer primary.Close()
 		for range 30 {
-			_, stop := sqlstore.OfferSpare(t.Context(), 12*time.Second, slow, refuse, func(int) {})
+			_, stop := sqlstore.OfferSpare(t.Context(), 12*time.Second, primary, primary.Spare, func(int) {})
 			time.Sleep(time.Second)
 			stop()
 		}
-		if logins != 2 {
-			t.Errorf("%d logins in 30 s, want 2", logins)
+		if logins != 3 {
+			t.Errorf("%d logins in 30 s, want 3", logins)
 		}
 	})
 }

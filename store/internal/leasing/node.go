@@ -35,6 +35,7 @@ type Node struct {
 
 	// This node's view of the cluster.
 	sessions   sessionTable
+	lastAwake  awakeRenewal
 	deaths     provedDeaths
 	ids        idTable
 	pause      pause

@@ -24,6 +24,20 @@ func (n *Node) restingCrowd() crowd {
 // reach a restarted server first (rule Take turns). It is zero unless this node rests.
 func (n *Node) ReconnectWindow() time.Duration { return n.restingCrowd().loginWindow() }
 
+// awakeRenewal is the latest renewal of a holder or heir that the watch has reported.
+type awakeRenewal struct {
+	session *session // nil if there was none
+	at      Instant  // without a session, when the first snapshot arrived
+}
+
+// HoldersSilence reports whether no holder or heir has renewed for longer than any of them would wait. The
+// silence is overdue unless the last one that renewed has given up its ids since.
+func (n *Node) HoldersSilence() (areSilent, areOverdue bool) {
+	last := n.lastAwake
+	areSilent = n.now.Sub(last.at) >= idleWatchTimeout(n.config.TTL)
+	return areSilent, areSilent && last.session != nil && last.session.isNamed()
+}
+
 // restEndsAt returns when this node's next renewal is due. It is called only while the node's stored session
 // announces a rest.
 func (n *Node) restEndsAt() Instant {

@@ -95,6 +95,9 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 
 	answer := n.pause.observe(s, before.sessionValue, isOwn, n.now)
 	n.tokenFloor = max(n.tokenFloor, answer)
+	if s.Beat > before.Beat && s.isNamed() {
+		n.lastAwake = awakeRenewal{s, n.now}
+	}
 	switch {
 	case isOwn:
 		n.own.noteStored()
@@ -148,6 +151,9 @@ func (n *Node) handleCheckpointChange(r Record) {
 }
 
 func (n *Node) handleWatchStart(changes Changes) {
+	if !n.watch.synced {
+		n.lastAwake.at = n.now
+	}
 	n.watch.noteStart(n.now, changes.Delay, changes.Process)
 	n.tokenFloor = max(n.tokenFloor, changes.TokenFloor)
 	n.pause.extend(n.watchPauseEnd())

@@ -10,19 +10,19 @@ import (
 )
 
 // slowServer returns connections whose logins take 5 s. They are numbered from 1.
-func slowServer() (conns *Reconnector[int], discarded chan int) {
+func slowServer() (conns *SharedLogin[int], discarded chan int) {
 	logins, discarded := 0, make(chan int, 10)
-	return NewReconnector(func(ctx context.Context) (int, error) {
+	return NewSharedLogin(func(ctx context.Context) (int, error) {
 		logins++
 		retry.Sleep(ctx, 5*time.Second)
 		return logins, ctx.Err()
 	}, func(conn int) { discarded <- conn }), discarded
 }
 
-func connectWithin(conns *Reconnector[int], limit time.Duration) (int, error) {
+func connectWithin(conns *SharedLogin[int], limit time.Duration) (int, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	return conns.Connect(ctx)
+	return conns.Take(ctx)
 }
 
 func TestLoginThatIsUnderWayIsNotRepeated(t *testing.T) {
@@ -44,18 +44,5 @@ func TestUnclaimedConnectionIsClosed(t *testing.T) {
 		defer conns.Close()
 		_, _ = connectWithin(conns, time.Second) // it times out
 		<-discarded
-	})
-}
-
-func TestKeptConnectionEndsTheLogin(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		conns, discarded := slowServer()
-		defer conns.Close()
-		conns.Keep(-1, func(context.Context) error { return nil })
-		conn, err := connectWithin(conns, time.Minute)
-		time.Sleep(time.Minute)
-		if conn != -1 || err != nil || len(discarded) > 0 {
-			t.Errorf("got connection %d (%v), and %d logins have finished", conn, err, len(discarded))
-		}
 	})
 }

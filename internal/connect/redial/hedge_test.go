@@ -14,7 +14,7 @@ import (
 	"highlander/internal/hooks"
 )
 
-func TestLogin(t *testing.T) {
+func TestHedgeLogin(t *testing.T) {
 	const moveAt, hangs = 3200 * time.Millisecond, time.Hour
 	errRefused := errors.New("refused")
 
@@ -70,7 +70,7 @@ func TestLogin(t *testing.T) {
 				// Attempts connect even when they are cancelled, as a driver may.
 				var attempts, open atomic.Int32
 				var running sync.WaitGroup
-				_, err := redial.Login(t.Context(), &running, func(ctx context.Context, p *redial.Progress) (int, error) {
+				_, err := redial.HedgeLogin(t.Context(), &running, func(ctx context.Context, p *redial.Progress) (int, error) {
 					attempts.Add(1)
 					d, err := test.attempt(p, address(), lookup)
 					if retry.Sleep(ctx, d); err == nil {
@@ -94,19 +94,19 @@ func TestLogin(t *testing.T) {
 	}
 }
 
-func TestStandbyRepeatsASilentDialButRarelyALogin(t *testing.T) {
+func TestOnlyARestingNodeIsPatientWithALogin(t *testing.T) {
 	connected := func(p *redial.Progress) { p.Connected("db:5432", nil, time.Second-redial.Prompt) }
 	for _, test := range []struct {
 		role hooks.Role
 		step func(*redial.Progress)
 		want int32
-	}{{hooks.Holding, connected, 30}, {hooks.Standby, connected, 4}, {hooks.Standby, (*redial.Progress).Dialing, 60}} {
+	}{{hooks.Holding, connected, 30}, {hooks.Standby, connected, 30}, {hooks.Resting, connected, 3}, {hooks.Resting, (*redial.Progress).Dialing, 60}} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(hooks.WithRole(t.Context(), func() hooks.Role { return test.role }), 29900*time.Millisecond)
 			defer cancel()
 			var running sync.WaitGroup
 			var attempts atomic.Int32
-			_, err := redial.Login(ctx, &running, func(ctx context.Context, p *redial.Progress) (int, error) {
+			_, err := redial.HedgeLogin(ctx, &running, func(ctx context.Context, p *redial.Progress) (int, error) {
 				attempts.Add(1)
 				test.step(p)
 				<-ctx.Done()

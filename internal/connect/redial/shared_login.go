@@ -12,9 +12,9 @@ const (
 	unclaimedErrorTime = time.Second
 )
 
-// Logins runs one login at a time, which outlasts its caller. If a login ended with its caller's context,
+// SharedLogin runs one login at a time, which outlasts its caller. If a login ended with its caller's context,
 // each time-out would repeat it, and on a slow server none might ever finish.
-type Logins[C any] struct {
+type SharedLogin[C any] struct {
 	login   func(context.Context) (C, error)
 	discard func(C)
 	running sync.WaitGroup
@@ -29,14 +29,14 @@ type pendingLogin[C any] struct {
 	result chan loginResult[C]
 }
 
-// NewLogins returns a Logins. login must limit its own time, and return soon after its context ends.
-func NewLogins[C any](login func(context.Context) (C, error), discard func(C)) *Logins[C] {
-	return &Logins[C]{login: login, discard: discard}
+// NewSharedLogin returns a SharedLogin. login must limit its own time, and return soon after its context ends.
+func NewSharedLogin[C any](login func(context.Context) (C, error), discard func(C)) *SharedLogin[C] {
+	return &SharedLogin[C]{login: login, discard: discard}
 }
 
 // Take returns a connection that then belongs to the caller. It comes from a new login, or from a login
 // for which an earlier caller did not wait.
-func (l *Logins[C]) Take(ctx context.Context) (none C, _ error) {
+func (l *SharedLogin[C]) Take(ctx context.Context) (none C, _ error) {
 	for ctx.Err() == nil {
 		p := l.joinOrStart(ctx)
 		select {
@@ -49,7 +49,7 @@ func (l *Logins[C]) Take(ctx context.Context) (none C, _ error) {
 	return none, context.Cause(ctx)
 }
 
-func (l *Logins[C]) joinOrStart(ctx context.Context) *pendingLogin[C] {
+func (l *SharedLogin[C]) joinOrStart(ctx context.Context) *pendingLogin[C] {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.last == nil || l.last.ctx.Err() != nil {
@@ -61,7 +61,7 @@ func (l *Logins[C]) joinOrStart(ctx context.Context) *pendingLogin[C] {
 	return l.last
 }
 
-func (l *Logins[C]) run(p *pendingLogin[C]) {
+func (l *SharedLogin[C]) run(p *pendingLogin[C]) {
 	defer p.cancel()
 	conn, err := l.login(p.ctx)
 	wait := unclaimedConnTime
@@ -81,7 +81,8 @@ func (l *Logins[C]) run(p *pendingLogin[C]) {
 	}
 }
 
-func (l *Logins[C]) cancel() {
+// Cancel ends the login that is under way, or closes its unclaimed connection.
+func (l *SharedLogin[C]) Cancel() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.last != nil {
@@ -90,33 +91,7 @@ func (l *Logins[C]) cancel() {
 }
 
 // Close ends the login and waits for that. No other method may be running.
-func (l *Logins[C]) Close() {
-	l.cancel()
+func (l *SharedLogin[C]) Close() {
+	l.Cancel()
 	l.running.Wait()
-}
-
-// Reconnector combines [SlowConns] and [Logins] for a store that needs one connection at a time.
-type Reconnector[C any] struct {
-	*SlowConns[C]
-	logins *Logins[C]
-}
-
-// NewReconnector returns a Reconnector. Its arguments are those of [NewLogins].
-func NewReconnector[C any](login func(context.Context) (C, error), discard func(C)) *Reconnector[C] {
-	return &Reconnector[C]{NewSlowConns(discard), NewLogins(login, discard)}
-}
-
-// Connect is [SlowConns.Connect], except that the login continues if ctx ends.
-func (r *Reconnector[C]) Connect(ctx context.Context) (C, error) {
-	conn, err := r.SlowConns.Connect(ctx, r.logins.Take)
-	if err == nil { // a kept connection may have answered first
-		r.logins.cancel()
-	}
-	return conn, err
-}
-
-// Close ends the login, closes the kept connections, and waits for that. No other method may be running.
-func (r *Reconnector[C]) Close() {
-	r.logins.Close()
-	r.SlowConns.Close()
 }

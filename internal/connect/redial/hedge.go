@@ -8,15 +8,17 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"highlander/internal/hooks"
 )
 
 // Prompt is the patience for a step that takes one round trip. If the step is still unanswered
 // at the next check, another attempt begins.
 const Prompt = Interval / 2
 
-// Progress is where an attempt of [Login] reports its current step. It is safe for concurrent use.
+// Progress is where an attempt of [HedgeLogin] reports its current step. It is safe for concurrent use.
 type Progress struct {
-	// Attempt counts the attempts of a Login, from 0.
+	// Attempt counts the attempts of a HedgeLogin, from 0.
 	Attempt int
 
 	step atomic.Pointer[step] // nil before the first report
@@ -26,6 +28,7 @@ type step struct {
 	began     time.Time
 	patience  time.Duration
 	dialing   bool
+	admitted  bool
 	mayRepeat func() bool // nil if it always may
 
 	address string // host:port that has answered
@@ -56,12 +59,19 @@ func (p *Progress) Connected(address string, lookup Lookup, patience time.Durati
 }
 
 // ConnectedWithVeto is Connected for a login that is costly to repeat. After patience, the step stalls only
-// when mayRepeat returns true. Login calls it at each check.
+// when mayRepeat returns true. HedgeLogin calls it at each check.
 func (p *Progress) ConnectedWithVeto(address string, lookup Lookup, patience time.Duration, mayRepeat func() bool) {
 	p.step.Store(&step{began: time.Now(), patience: patience, mayRepeat: mayRepeat, address: address, lookup: lookup})
 }
 
-// Waiting reports any other step, which stalls after patience.
+// Admitted records that the peer has accepted the login, and that the first statement begins. If that step
+// stalls, the kept connections of a [Primary] are closed: the peer is not full, and if it is a pooler, they
+// may occupy the place for which the statement waits.
+func (p *Progress) Admitted(patience time.Duration) {
+	p.step.Store(&step{began: time.Now(), patience: patience, admitted: true})
+}
+
+// Waiting records any other step. The step counts as stalled once the patience has passed.
 func (p *Progress) Waiting(patience time.Duration) {
 	p.step.Store(&step{began: time.Now(), patience: patience})
 }
@@ -80,7 +90,11 @@ func (p *Progress) health(ctx context.Context) health {
 	if s == nil {
 		return advancing
 	}
-	overdue := time.Since(s.began) >= patienceOf(ctx, s.patience)
+	patience := s.patience
+	if hooks.IsResting(ctx) && patience > Prompt { // a dial costs the server nothing
+		patience = max(patience, restingPatience)
+	}
+	overdue := time.Since(s.began) >= patience
 	switch {
 	case s.dialing && overdue, s.hasMoved(ctx):
 		return lost
@@ -101,7 +115,7 @@ func (s *step) hasMoved(ctx context.Context) bool {
 	return err == nil && !slices.Contains(current, host) && !slices.Contains(current, s.address)
 }
 
-// Login logs in to one host, and follows its name if that moves. It repeats the whole login, because
+// HedgeLogin logs in to one host, and follows its name if that moves. It repeats the whole login, because
 // some drivers resolve the name before they dial, and the dialer of others cannot be replaced.
 //
 // The first attempt runs until it ends, so a slow login succeeds. While it is stalled, a second
@@ -111,7 +125,7 @@ func (s *step) hasMoved(ctx context.Context) bool {
 //
 // Attempts run in goroutines of running, and may outlast the call, as some drivers ignore their
 // context. Connections that come too late go to discard.
-func Login[C any](ctx context.Context, running *sync.WaitGroup, login func(context.Context, *Progress) (C, error), discard func(C)) (C, error) {
+func HedgeLogin[C any](ctx context.Context, running *sync.WaitGroup, login func(context.Context, *Progress) (C, error), discard func(C)) (C, error) {
 	first := startAttempt(ctx, running, 0, login, discard)
 	defer first.abandon()
 	second := &attempt[C]{abandon: func() {}} // its result is nil while no second attempt runs
@@ -134,6 +148,9 @@ func Login[C any](ctx context.Context, running *sync.WaitGroup, login func(conte
 		case <-ticker.C:
 			if firstHealth = first.health(ctx); firstHealth == advancing {
 				continue
+			}
+			if dropKept, ok := ctx.Value(dropKey{}).(func()); ok && first.step.Load().admitted {
+				dropKept()
 			}
 			if second.result == nil || second.health(ctx) != advancing {
 				second.abandon()

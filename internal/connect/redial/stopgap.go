@@ -1,0 +1,144 @@
+package redial
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"highlander/internal/hooks"
+)
+
+const (
+	// stopgapTime is how long a node that does not rest may use a stopgap after a full server has refused a
+	// login. It is less than the default TTL, so the node tries a login before it gives a holder up. It is
+	// also the longest pause between the logins of a resting node. Other nodes pause for up to half of it.
+	stopgapTime = 10 * time.Second
+
+	// The pause between logins to an overloaded server is this multiple of their duration, up to calmTime.
+	pausePerLoginTime = 8
+
+	// calmTime is how long after a stall a resting node trusts its connection again, if the holders renew there.
+	calmTime = time.Minute
+
+	// promptLogin is how long a login to a sound server takes at most, and how long its result stays fresh.
+	promptLogin = 1500 * time.Millisecond
+)
+
+// trust decides whether the connection of a [Primary] is a stopgap, and when to replace it. It does no I/O.
+//
+// A stall makes the connection a stopgap, and only a login after the stall ends that. The exception is a
+// resting node that sees the holders renew: it is where they are, and they find the primary for it. If it
+// logged in anyway, a crowd would overload a slow server, and could get to a new primary without the holders.
+type trust struct {
+	isStopgap  bool
+	stalledAt  time.Time     // of the latest stall
+	freshUntil time.Time     // the latest login vouches for stalls up to this time; zero before the first login
+	loginTook  time.Duration // the duration of the latest login
+
+	// Every node may use a stopgap for stopgapTime after each of these.
+	refusedAt time.Time // by a full server, since the latest stall that the node has noticed
+	pauseEnd  time.Time // of the pause after a slow login
+
+	mustLogIn bool      // the stopgap is to be replaced, even if the node rests
+	retryAt   time.Time // when the next login beside the stopgap is due
+}
+
+// loginInfo describes a login that has succeeded.
+type loginInfo struct {
+	began, ended time.Time
+	isNew        bool // see NeedsNewConn
+}
+
+func (t *trust) noteStall(at time.Time) {
+	if at.Sub(t.stalledAt) > calmTime {
+		t.retryAt = at.Add(rand.N(restingLoginDelay)) // a crowd stalls at once
+	}
+	if at.After(t.stalledAt) {
+		t.stalledAt = at
+	}
+	t.isStopgap = true
+}
+
+// update takes in what the node of ctx has noticed.
+func (t *trust) update(ctx context.Context) {
+	stall := hooks.StallOf(ctx)
+	if stall.At.After(t.freshUntil) {
+		t.noteStall(stall.At)
+	}
+	if stall.At.Sub(t.refusedAt) > promptLogin {
+		t.refusedAt = time.Time{}
+	}
+	if t.isStopgap && followsHolders(ctx) && time.Since(t.stalledAt) > calmTime {
+		t.isStopgap, t.freshUntil = false, time.Now()
+	}
+}
+
+func followsHolders(ctx context.Context) bool {
+	return hooks.IsResting(ctx) && !hooks.StallOf(ctx).AreHoldersSilent
+}
+
+// noteLogin judges the login whose connection the node is about to use.
+//
+// A login that has waited for a hanging server leads to where the primary was when the login began. It shows
+// by taking much longer than the login before it. A fixed limit would reject every login to a distant or
+// overloaded server.
+func (t *trust) noteLogin(ctx context.Context, l loginInfo) {
+	took := l.ended.Sub(l.began)
+	isFirst, isSlow := t.freshUntil.IsZero(), took > promptLogin
+	isCurrent := l.isNew && (isFirst || took < 2*t.loginTook+Prompt) && time.Since(l.ended) < promptLogin
+	t.postponeLogin(ctx)
+
+	switch {
+	case isFirst && isSlow:
+		// The server may just be far away, so do not delay the start. A new node gives no holder up for a TTL.
+		t.noteStall(l.ended)
+		t.pauseEnd = l.ended
+	case isCurrent && isSlow:
+		// Two slow logins in a row show an overload, which a login after each time-out would keep up for ever.
+		t.pauseEnd = l.ended.Add(min(pausePerLoginTime*took, calmTime))
+		t.isStopgap, t.retryAt = false, t.pauseEnd
+	case isCurrent:
+		t.isStopgap, t.refusedAt, t.pauseEnd = false, time.Time{}, time.Time{}
+	}
+	t.mustLogIn, t.loginTook = false, took
+	t.freshUntil = l.ended.Add(min(2*took+Prompt, promptLogin)) // time to read the records and renew
+}
+
+// noteFailure records a failed login. The refusal of a resting node does not count, so that the node tries
+// again before it begins a lease.
+func (t *trust) noteFailure(ctx context.Context, isFull bool) {
+	t.postponeLogin(ctx)
+	if isFull && !hooks.IsResting(ctx) {
+		t.refusedAt = time.Now()
+	}
+}
+
+func (t *trust) postponeLogin(ctx context.Context) {
+	pause := stopgapTime/2 + rand.N(stopgapTime/2)
+	if !hooks.IsResting(ctx) {
+		pause /= 2
+	}
+	t.retryAt = time.Now().Add(pause)
+}
+
+func (t *trust) requireLogin() { t.mustLogIn, t.retryAt = true, time.Now() }
+
+func (t *trust) isServerFull() bool { return time.Since(t.refusedAt) < stopgapTime }
+
+// isUsable reports whether the node of ctx may use the connection.
+func (t *trust) isUsable(ctx context.Context) bool {
+	isAllowed := hooks.IsResting(ctx) || t.isServerFull() || time.Since(t.pauseEnd) < stopgapTime
+	return !t.isStopgap || isAllowed && !t.mustLogIn
+}
+
+// prefersStopgap reports whether to wait for a kept connection instead of logging in. An overloaded
+// server gets only a short time, because an overload often ends in a hang and a fail-over.
+func (t *trust) prefersStopgap(ctx context.Context) bool {
+	isPausing := time.Now().Before(t.pauseEnd) && time.Since(t.stalledAt) < restingLoginDelay
+	return t.isStopgap && !t.mustLogIn && (isPausing || followsHolders(ctx))
+}
+
+// isLoginDue reports whether a login beside the stopgap is due within the given time.
+func (t *trust) isLoginDue(ctx context.Context, within time.Duration) bool {
+	return t.isStopgap && !followsHolders(ctx) && time.Until(t.retryAt) <= within
+}

@@ -1,0 +1,37 @@
+package netproxy
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"highlander/internal/hooks"
+	"highlander/internal/test/suite"
+	"highlander/store"
+)
+
+// TestHungMember tests that a node reads the records before "highlander status" would give up, although a
+// balancer has sent its first connection to a member that hangs.
+func TestHungMember(t *testing.T, upstream string, open func(addr string) (*store.Cluster, error)) {
+	t.Helper()
+	p, err := New(upstream)
+	suite.Must(t, err)
+	defer p.Close()
+	p.CutSend()
+	node, err := open(p.Addr())
+	suite.Must(t, err)
+	defer func() { suite.Must(t, node.Close()) }()
+
+	ctx, cancel := context.WithTimeout(t.Context(), hooks.FirstAnswerTimeout)
+	defer cancel()
+	answered := make(chan error, 1)
+	go func() {
+		_, err := node.Holders(ctx)
+		answered <- err
+	}()
+	for p.ignored.Load() == 0 && ctx.Err() == nil {
+		time.Sleep(10 * time.Millisecond)
+	}
+	p.Move()
+	suite.Must(t, <-answered)
+}

@@ -1,0 +1,75 @@
+package store
+
+import (
+	"sync"
+	"time"
+
+	"highlander/internal/connect/servererr"
+	"highlander/internal/hooks"
+	"highlander/store/internal/leasing"
+)
+
+// lockRecoveryTime is how long after a lock the holders may still be silent, as they log in to a busy server.
+const lockRecoveryTime = time.Minute
+
+// stalls tells the store when its connection may lead to a former primary. Only the goroutine of loop changes it.
+type stalls struct {
+	hasTimedOut bool      // since the last confirmed renewal
+	lockedAt    time.Time // when the watch last found the records locked
+
+	mu   sync.Mutex
+	last hooks.Stall
+}
+
+func (s *stalls) load() hooks.Stall {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.last
+}
+
+func (s *stalls) report() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.last.At = time.Now()
+}
+
+// noteWatchTimeout reports a stall. If the store polls a server that cannot commit, none of its reads is late.
+func (s *stalls) noteWatchTimeout() {
+	s.hasTimedOut = true
+	s.report()
+}
+
+// noteError records a time-out of which the store knows already.
+func (s *stalls) noteError(err error) {
+	s.hasTimedOut = s.hasTimedOut || isTimeout(err) || servererr.CauseOf(err).IsReachable()
+}
+
+// noteWatchError records a lock that blocks reads. It explains why the holders are silent, so a crowd need not
+// log in to look for them.
+func (s *stalls) noteWatchError(err error) {
+	if servererr.CauseOf(err) == servererr.Locked {
+		s.lockedAt = time.Now()
+	}
+}
+
+// noteRenewal reports the end of a stall. A server that cannot commit accepts logins at once, so the store's
+// latest login may be older than a fail-over, although it was prompt.
+func (s *stalls) noteRenewal() {
+	if s.hasTimedOut {
+		s.hasTimedOut = false
+		s.report()
+	}
+}
+
+// checkHolders reports a stall when a resting node no longer sees the holders renew. Its own time-outs are so
+// long that it can miss a stall which has made the holders leave.
+func (s *stalls) checkHolders(node *leasing.Node) {
+	areSilent, areOverdue := node.HoldersSilence()
+	areSilent = areSilent && time.Since(s.lockedAt) > lockRecoveryTime
+	if areSilent && areOverdue && node.IsResting() && !s.last.AreHoldersSilent {
+		s.report()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.last.AreHoldersSilent = areSilent
+}

@@ -1,0 +1,102 @@
+package store_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"highlander/internal/connect/servererr"
+	"highlander/internal/hooks"
+	"highlander/store"
+)
+
+// listeningStore notes what its node tells it through the context.
+type listeningStore struct {
+	store.Store
+	watchCtx    atomic.Pointer[context.Context]
+	dropsWrites atomic.Bool
+}
+
+func (s *listeningStore) Watch(ctx context.Context, tell func(store.Changes)) error {
+	s.watchCtx.Store(&ctx)
+	return s.Store.Watch(ctx, tell)
+}
+
+func (s *listeningStore) Swap(ctx context.Context, records ...store.Record) error {
+	if s.dropsWrites.Load() {
+		return nil
+	}
+	return s.Store.Swap(ctx, records...)
+}
+
+func (s *listeningStore) stall() hooks.Stall { return hooks.StallOf(*s.watchCtx.Load()) }
+
+func (b *bubble) listeningNode(name string) (*store.Cluster, *listeningStore) {
+	s := &listeningStore{Store: b.server.Open()}
+	return b.nodeWith(name, s), s
+}
+
+func TestStoreIsToldOfTheStartAndTheEndOfAStall(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		node, s := b.listeningNode("a")
+		b.acquire(node, "id")
+		time.Sleep(time.Minute)
+		if stall := s.stall(); stall != (hooks.Stall{}) {
+			b.Errorf("without a fault: %+v", stall)
+		}
+
+		for _, drops := range []bool{true, false} {
+			s.dropsWrites.Store(drops)
+			changedAt := time.Now()
+			time.Sleep(5 * time.Second)
+			if s.stall().At.Before(changedAt) {
+				b.Errorf("no stall is reported after dropsWrites became %t", drops)
+			}
+		}
+	})
+}
+
+func TestLockExplainsTheSilenceOfTheHolders(t *testing.T) {
+	for cause, want := range map[servererr.Cause]bool{servererr.Locked: false, servererr.Slow: true} {
+		inBubble(t, func(b *bubble) {
+			node, s := b.listeningNode("a")
+			b.acquire(node, "id")
+			defer b.server.Refuse(servererr.Mark(errors.New("timeout"), cause))()
+			time.Sleep(10 * time.Second)
+			if stall := s.stall(); stall.AreHoldersSilent != want {
+				b.Errorf("%s: got %+v", cause, stall)
+			}
+		})
+	}
+}
+
+func TestRestingNodeNoticesThatTheHoldersHaveLeft(t *testing.T) {
+	for _, hasReleased := range []bool{false, true} {
+		inBubble(t, func(b *bubble) {
+			holder, holderStore := b.listeningNode("holder")
+			lease := b.acquire(holder, "id")
+			var node *store.Cluster
+			var s *listeningStore
+			for i := range 24 { // their renewals keep each watch from timing out
+				node, s = b.listeningNode(fmt.Sprint("n", i))
+				node.SetHint("idle")
+			}
+			time.Sleep(time.Minute)
+			if stall := s.stall(); stall != (hooks.Stall{}) {
+				b.Errorf("without a fault: %+v", stall)
+			}
+
+			if hasReleased {
+				_ = lease.Release(b.Context()) // a failure would count as a stall
+			}
+			holderStore.dropsWrites.Store(true)
+			time.Sleep(8 * time.Second)
+			if stall := s.stall(); !stall.AreHoldersSilent || stall.At.IsZero() != hasReleased {
+				b.Errorf("released: %t; got %+v", hasReleased, stall)
+			}
+		})
+	}
+}
