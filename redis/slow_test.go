@@ -99,9 +99,9 @@ func startSlow(t *testing.T, way string) slowserver.Server {
 	}}
 }
 
-// ways are the ways to connect, with the logins that a hang may cost. The count includes those of a
-// Sentinel itself. A program's client repeats logins according to its own timeouts.
-var ways = map[string]int{"URL": 9, "SentinelURL": 13, "ClusterURL": 9, "Client": 40, "SentinelClient": 40, "ClusterClient": 40}
+// ways are the ways to connect, with the logins that a hang may cost. A node makes one every 1.5 s, and
+// the count includes those of a Sentinel itself. A program's client has its own timeouts.
+var ways = map[string]int{"URL": 26, "SentinelURL": 30, "ClusterURL": 28, "Client": 40, "SentinelClient": 40, "ClusterClient": 40}
 
 func forEachWay(t *testing.T, test func(*testing.T, slowserver.Server, string)) {
 	t.Parallel()
