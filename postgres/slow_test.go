@@ -3,6 +3,7 @@ package postgres_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,6 +12,8 @@ import (
 
 	"highlander"
 	"highlander/internal/hooks"
+	"highlander/internal/test/netproxy"
+	"highlander/internal/test/slowserver"
 	"highlander/internal/test/suite"
 	"highlander/postgres"
 	"highlander/store"
@@ -119,4 +122,18 @@ func TestWritesOfANodeDoNotQueueUpWhileItsWatchReconnects(t *testing.T) {
 	ctx, cancel := context.WithTimeout(hooks.WithRole(t.Context(), func() hooks.Role { return hooks.Standby }), patience)
 	defer cancel()
 	wantLine(t, openStore(t, "postgres://app@"+silentHost(t)+"/app").Swap(ctx, store.Record{Key: "id/a", Value: "1"}), "wait for a connection")
+}
+
+func TestDistantServer(t *testing.T) {
+	t.Parallel()
+	suite.NeedSoak(t)
+	server, schema := sharedServer(t), newSchema()
+	adminExec(t, server, "set role app;"+postgres.Schema(schema))
+	proxy, err := netproxy.New(server.Addr)
+	must(t, err)
+	t.Cleanup(proxy.Close)
+	url := inSchema(strings.Replace(server.URL(), server.Addr, proxy.Addr(), 1), schema)
+	slowserver.Server{Proxy: proxy, Open: func(opts ...store.Option) (*store.Cluster, error) {
+		return postgres.Open(url, append(opts, store.WithoutProof())...)
+	}}.TestDistant(t, 2)
 }

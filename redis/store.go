@@ -31,7 +31,6 @@ import (
 
 	"highlander/internal/connect/redial"
 	"highlander/internal/connect/servererr"
-	"highlander/internal/hooks"
 	"highlander/store"
 )
 
@@ -120,7 +119,7 @@ func (s *redisStore) Swap(ctx context.Context, records ...store.Record) error {
 		return s.explain(err)
 	}
 
-	if to.endWatch != nil && !to.disconnected && hooks.RoleOf(ctx) != hooks.NoNode && s.subscriptions.IsOutdated(ctx) {
+	if to.endWatch != nil && !to.disconnected && !s.subscriptions.MayWrite(ctx) {
 		to.endWatch(errOutdated)
 		return nil // the node repeats a write that its watch does not report
 	}

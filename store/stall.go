@@ -12,6 +12,9 @@ import (
 // lockRecoveryTime is how long after a lock the holders may still be silent, as they log in to a busy server.
 const lockRecoveryTime = time.Minute
 
+// fastWrite is less than a round trip to a server whose distance makes a login slow.
+const fastWrite = 100 * time.Millisecond
+
 // stalls tells the store when its connection may lead to a former primary. Only the goroutine of loop changes it.
 type stalls struct {
 	hasTimedOut bool      // since the last confirmed renewal
@@ -50,6 +53,12 @@ func (s *stalls) noteWatchError(err error) {
 	if servererr.CauseOf(err) == servererr.Locked {
 		s.lockedAt = time.Now()
 	}
+}
+
+func (s *stalls) noteWrite(took time.Duration, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.last.AreWritesFast = err == nil && took < fastWrite
 }
 
 // noteRenewal reports the end of a stall. A server that cannot commit accepts logins at once, so the store's

@@ -44,7 +44,7 @@ func TestStoreIsToldOfTheStartAndTheEndOfAStall(t *testing.T) {
 		node, s := b.listeningNode("a")
 		b.acquire(node, "id")
 		time.Sleep(time.Minute)
-		if stall := s.stall(); stall != (hooks.Stall{}) {
+		if stall := s.stall(); stall != (hooks.Stall{AreWritesFast: true}) {
 			b.Errorf("without a fault: %+v", stall)
 		}
 
@@ -85,7 +85,7 @@ func TestRestingNodeNoticesThatTheHoldersHaveLeft(t *testing.T) {
 				node.SetHint("idle")
 			}
 			time.Sleep(time.Minute)
-			if stall := s.stall(); stall != (hooks.Stall{}) {
+			if stall := s.stall(); stall != (hooks.Stall{AreWritesFast: true}) {
 				b.Errorf("without a fault: %+v", stall)
 			}
 

@@ -73,7 +73,7 @@ func (p *Primary[C]) noteResult(ctx context.Context, isNew bool, err error) {
 		p.dropLater()
 		p.trust.noteFailure(ctx, p.isFull(ctx, err))
 	case isNew:
-		p.trust.requireLogin() // so that Connect fetches the connection
+		p.trust.mustLogIn, p.trust.retryAt = true, time.Now() // so that Connect fetches the connection
 	}
 }
 
@@ -92,8 +92,10 @@ func (p *Primary[C]) IsOutdated(ctx context.Context) bool {
 	t := &p.trust
 	t.update(ctx)
 	switch {
+	case t.isStopgap && t.mustLogIn:
+		t.isSwitching = true
+		return true
 	case !t.isUsable(ctx):
-		t.requireLogin()
 		return true
 	case hooks.IsResting(ctx):
 		// Connect waits for the node's turn. Until then, a write could block the connection for much longer.
@@ -103,6 +105,15 @@ func (p *Primary[C]) IsOutdated(ctx context.Context) bool {
 		p.logins.joinOrStart(context.WithValue(ctx, needsNewKey{}, true))
 	}
 	return false
+}
+
+// MayWrite is the check before a write, for a store that calls IsOutdated only after each report of its watch.
+// If it is false, the connection must be replaced. A replacement that can wait should not delay a renewal.
+func (p *Primary[C]) MayWrite(ctx context.Context) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.trust.update(ctx)
+	return hooks.RoleOf(ctx) == hooks.NoNode || p.trust.isUsable(ctx)
 }
 
 // Connect returns a connection that the node of ctx may use. Its login continues if ctx ends.
@@ -152,7 +163,7 @@ func (p *Primary[C]) endConnect() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.spares, p.endSpares = context.WithCancel(context.Background())
-	p.connectedAt = time.Now()
+	p.connectedAt, p.trust.isSwitching = time.Now(), false
 }
 
 // loginOrReuse spares the server the login of a resting node if a kept connection answers.

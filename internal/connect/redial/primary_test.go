@@ -148,11 +148,28 @@ func TestSlowFirstLoginIsOnlyAStopgap(t *testing.T) {
 		}
 		return "new", outcome{}
 	}, func(s *scene) {
-		if s.conn != "old" {
-			s.t.Errorf("the start has waited for a second login")
-		}
-		s.work(4 * time.Second)
+		s.wantUse(time.Minute, "old") // the server may be far away
+		s.locked(func() { s.stall.AreWritesFast = true })
+		s.work(time.Second)
 		s.wantUse(time.Second, "new")
+	})
+}
+
+func TestReplacementOfAStopgapDelaysNoRenewal(t *testing.T) {
+	distant := func(context.Context, time.Duration) (string, outcome) { return "far", outcome{after: 3 * time.Second} }
+	play(t, hooks.Holding, distant, func(s *scene) {
+		s.locked(func() { s.stall.AreWritesFast = true })
+		for !s.IsOutdated(s.context()) {
+			time.Sleep(time.Millisecond)
+			if synctest.Wait(); len(s.logins) == 2 {
+				time.Sleep(4600 * time.Millisecond) // until the next renewal
+			}
+			if !s.MayWrite(s.context()) {
+				s.t.Fatal("a renewal has to wait")
+			}
+		}
+		s.wantUse(time.Minute, "far")
+		s.wantLogins(1, 1)
 	})
 }
 
@@ -252,6 +269,9 @@ func TestRestingNodeLogsInBeforeItTakesAnID(t *testing.T) {
 			s.timeOut(10 * time.Second)
 			s.wantUse(rest, "old") // the holders renew there
 			s.locked(func() { s.role = hooks.Standby })
+			if mayWrite := s.MayWrite(s.context()); mayWrite != (want == "old") {
+				s.t.Errorf("after %v: MayWrite is %t", rest, mayWrite)
+			}
 			s.wantUse(time.Second, want)
 		})
 	}
@@ -260,7 +280,7 @@ func TestRestingNodeLogsInBeforeItTakesAnID(t *testing.T) {
 func TestRestingNodeLooksForTheHoldersWithFewLogins(t *testing.T) {
 	play(t, hooks.Resting, movesAt(time.Minute, outcome{}), func(s *scene) {
 		s.locked(func() { s.stall = hooks.Stall{At: time.Now(), AreHoldersSilent: true} })
-		for time.Since(s.start) < 30*time.Second { // as under a lock
+		for time.Since(s.start) < 27*time.Second { // a login may follow 3 s later
 			s.timeOut(0)
 			s.work(2 * time.Second)
 		}

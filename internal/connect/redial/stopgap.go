@@ -10,8 +10,7 @@ import (
 
 const (
 	// stopgapTime is how long a node that does not rest may use a stopgap after a full server has refused a
-	// login. It is less than the default TTL, so the node tries a login before it gives a holder up. It is
-	// also the longest pause between the logins of a resting node. Other nodes pause for up to half of it.
+	// login. It is less than the default TTL, so the node tries a login before it gives a holder up.
 	stopgapTime = 10 * time.Second
 
 	// The pause between logins to an overloaded server is this multiple of their duration, up to calmTime.
@@ -30,17 +29,19 @@ const (
 // resting node that sees the holders renew: it is where they are, and they find the primary for it. If it
 // logged in anyway, a crowd would overload a slow server, and could get to a new primary without the holders.
 type trust struct {
-	isStopgap  bool
-	stalledAt  time.Time     // of the latest stall
-	freshUntil time.Time     // the latest login vouches for stalls up to this time; zero before the first login
-	loginTook  time.Duration // the duration of the latest login
+	isStopgap   bool
+	stalledAt   time.Time     // of the latest stall
+	freshUntil  time.Time     // the latest login vouches for stalls up to this time; zero before the first login
+	loginTook   time.Duration // the duration of the latest login
+	isSlowStart bool          // that was the first login, and it was slow
 
 	// Every node may use a stopgap for stopgapTime after each of these.
 	refusedAt time.Time // by a full server, since the latest stall that the node has noticed
 	pauseEnd  time.Time // of the pause after a slow login
 
-	mustLogIn bool      // the stopgap is to be replaced, even if the node rests
-	retryAt   time.Time // when the next login beside the stopgap is due
+	mustLogIn   bool      // the stopgap is to be replaced, even if the node rests
+	isSwitching bool      // the store replaces the stopgap because of mustLogIn, and not after a time-out
+	retryAt     time.Time // when the next login beside the stopgap is due
 }
 
 // loginInfo describes a login that has succeeded.
@@ -65,6 +66,11 @@ func (t *trust) update(ctx context.Context) {
 	if stall.At.After(t.freshUntil) {
 		t.noteStall(stall.At)
 	}
+	if t.isSlowStart && stall.AreWritesFast { // the server is not far away, so the login has waited
+		now := time.Now()
+		t.noteStall(now)
+		t.isSlowStart, t.retryAt, t.pauseEnd = false, now, now
+	}
 	if stall.At.Sub(t.refusedAt) > promptLogin {
 		t.refusedAt = time.Time{}
 	}
@@ -85,14 +91,14 @@ func followsHolders(ctx context.Context) bool {
 func (t *trust) noteLogin(ctx context.Context, l loginInfo) {
 	took := l.ended.Sub(l.began)
 	isFirst, isSlow := t.freshUntil.IsZero(), took > promptLogin
-	isCurrent := l.isNew && (isFirst || took < 2*t.loginTook+Prompt) && time.Since(l.ended) < promptLogin
+	hasWaited := took >= 2*t.loginTook+Prompt
+	predatesTimeout := !t.isSwitching && time.Since(l.ended) >= promptLogin
+	isCurrent := l.isNew && !hasWaited && !predatesTimeout
 	t.postponeLogin(ctx)
 
 	switch {
-	case isFirst && isSlow:
-		// The server may just be far away, so do not delay the start. A new node gives no holder up for a TTL.
-		t.noteStall(l.ended)
-		t.pauseEnd = l.ended
+	case isFirst:
+		t.isStopgap = false
 	case isCurrent && isSlow:
 		// Two slow logins in a row show an overload, which a login after each time-out would keep up for ever.
 		t.pauseEnd = l.ended.Add(min(pausePerLoginTime*took, calmTime))
@@ -100,7 +106,7 @@ func (t *trust) noteLogin(ctx context.Context, l loginInfo) {
 	case isCurrent:
 		t.isStopgap, t.refusedAt, t.pauseEnd = false, time.Time{}, time.Time{}
 	}
-	t.mustLogIn, t.loginTook = false, took
+	t.mustLogIn, t.loginTook, t.isSlowStart = false, took, isFirst && isSlow
 	t.freshUntil = l.ended.Add(min(2*took+Prompt, promptLogin)) // time to read the records and renew
 }
 
@@ -114,21 +120,19 @@ func (t *trust) noteFailure(ctx context.Context, isFull bool) {
 }
 
 func (t *trust) postponeLogin(ctx context.Context) {
-	pause := stopgapTime/2 + rand.N(stopgapTime/2)
-	if !hooks.IsResting(ctx) {
-		pause /= 2
+	longest := stopgapTime / 2
+	if hooks.IsResting(ctx) {
+		longest = restingPatience
 	}
-	t.retryAt = time.Now().Add(pause)
+	t.retryAt = time.Now().Add(longest - rand.N(longest/2))
 }
-
-func (t *trust) requireLogin() { t.mustLogIn, t.retryAt = true, time.Now() }
 
 func (t *trust) isServerFull() bool { return time.Since(t.refusedAt) < stopgapTime }
 
 // isUsable reports whether the node of ctx may use the connection.
 func (t *trust) isUsable(ctx context.Context) bool {
 	isAllowed := hooks.IsResting(ctx) || t.isServerFull() || time.Since(t.pauseEnd) < stopgapTime
-	return !t.isStopgap || isAllowed && !t.mustLogIn
+	return !t.isStopgap || isAllowed
 }
 
 // prefersStopgap reports whether to wait for a kept connection instead of logging in. An overloaded
