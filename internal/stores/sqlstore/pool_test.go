@@ -53,7 +53,7 @@ func TestBorrowNewLogsInAndLeavesTheIdleConnections(t *testing.T) {
 			}
 
 			start := time.Now()
-			time.AfterFunc(100*time.Millisecond, func() {
+			time.AfterFunc(time.Millisecond, func() {
 				if idle := db.Stats().Idle; idle != wantIdle {
 					t.Errorf("size %d: the program has %d connections during the login, want %d", size, idle, wantIdle)
 				}
