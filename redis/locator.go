@@ -55,21 +55,24 @@ func (l *locator) connect(ctx context.Context) (*pool, error) {
 }
 
 func (l *locator) poolFor(primary *pool, isOutdated bool) *pool {
+	if isOutdated || primary.isMixed.Load() {
+		primary.isRetired.Store(true)
+	}
 	// Each idle connection to a server that has vanished would cost a timeout.
-	if isOutdated || primary.isMixed.Load() || primary.silent.Load() || primary.life.Err() != nil {
+	if primary.isRetired.Load() || primary.silent.Load() || primary.life.Err() != nil {
 		return l.newPool(primary.addr)
 	}
 	return primary
 }
 
 func (l *locator) adopt(p *pool) {
-	if old := l.primary.Load(); old.addr == p.addr && l.primary.CompareAndSwap(old, p) {
+	if old := l.primary.Load(); old != p && old.addr == p.addr && l.primary.CompareAndSwap(old, p) {
 		l.release(old)
 	}
 }
 
 func (l *locator) release(p *pool) {
-	if p != nil && p != l.primary.Load() {
+	if p != nil && (p != l.primary.Load() || p.isRetired.Load()) {
 		p.close()
 	}
 }

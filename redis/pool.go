@@ -25,10 +25,11 @@ const (
 // pool is a client for the primary.
 type pool struct {
 	redis.UniversalClient
-	timeout time.Duration // after which the server counts as silent
-	answers atomic.Int64  // counts the requests that have succeeded
-	silent  atomic.Bool   // the server has not answered in time since the last of them
-	isMixed atomic.Bool   // it has reached two servers, so any of its connections may lead to a former primary
+	timeout   time.Duration // after which the server counts as silent
+	answers   atomic.Int64  // counts the requests that have succeeded
+	silent    atomic.Bool   // the server has not answered in time since the last of them
+	isMixed   atomic.Bool   // it has reached two servers, so any of its connections may lead to a former primary
+	isRetired atomic.Bool   // it gets no new subscription, and is closed with the last one
 
 	// These are zero for a client of the program.
 	addr  string

@@ -48,7 +48,7 @@ type source interface {
 	connect(ctx context.Context) (*pool, error)
 
 	// poolFor returns the pool for a new subscription: primary, or a new pool if its connections may be
-	// dead or outdated. adopt makes that the pool of the primary, and release closes it unless it is.
+	// dead or outdated. adopt makes that the pool of the primary, and release closes any other or retired pool.
 	poolFor(primary *pool, isOutdated bool) *pool
 	adopt(*pool)
 	release(*pool)

@@ -71,17 +71,20 @@ func (p *Primary[C]) noteResult(ctx context.Context, isNew bool, err error) {
 	switch {
 	case err != nil:
 		p.dropLater()
-		p.trust.noteFailure(ctx, p.isFull(ctx, err))
+		p.trust.noteFailure(ctx, p.refusalOf(err))
 	case isNew:
 		p.trust.mustLogIn, p.trust.retryAt = true, time.Now() // so that Connect fetches the connection
 	}
 }
 
-// isFull reports whether a failed login allows a stopgap. A mere suspicion is enough to keep a child running,
-// because a new primary knows that lease too. It is not enough to begin a lease.
-func (p *Primary[C]) isFull(ctx context.Context, err error) bool {
-	isSuspected := p.MayBeFull != nil && p.MayBeFull(err)
-	return servererr.CauseOf(err) == servererr.Full || isSuspected && hooks.RoleOf(ctx) == hooks.Holding
+func (p *Primary[C]) refusalOf(err error) refusal {
+	switch {
+	case servererr.CauseOf(err) == servererr.Full:
+		return full
+	case p.MayBeFull != nil && p.MayBeFull(err):
+		return perhapsFull
+	}
+	return notFull
 }
 
 // IsOutdated reports whether the connection must be replaced before the node of ctx uses it again. It also
@@ -140,7 +143,7 @@ func (p *Primary[C]) Connect(ctx context.Context) (none C, _ error) {
 	}
 
 	conn, err := p.login(ctx)
-	if err != nil && p.isFull(ctx, err) && p.hasKept() {
+	if err != nil && p.refusalOf(err).allowsStopgap(ctx) && p.hasKept() {
 		if kept, ok := p.await(ctx, fullPause); ok {
 			return kept, nil
 		}
@@ -181,11 +184,14 @@ func (p *Primary[C]) login(ctx context.Context) (C, error) {
 		p.mu.Lock()
 		// A pool may keep connections from before a stall for any length of time, so each later login dials.
 		// If a full server is left with no kept connection, an idle connection of a pool is the last resort.
-		needsNew := !p.trust.stalledAt.IsZero() && (p.hasKept() || !p.trust.isServerFull())
+		needsNew := !p.trust.stalledAt.IsZero() && (p.hasKept() || !p.trust.isServerFull(ctx))
 		p.trust.mustLogIn, p.trust.pauseEnd = false, time.Time{}
+		patience := p.trust.queuePatience(ctx)
 		p.mu.Unlock()
 
+		stop := p.dropAnsweredAfter(patience)
 		l, err := p.logins.Take(context.WithValue(ctx, needsNewKey{}, needsNew))
+		stop()
 		if err != nil {
 			return l.conn, err
 		}
@@ -193,7 +199,7 @@ func (p *Primary[C]) login(ctx context.Context) (C, error) {
 			p.Drop()
 			return l.conn, nil
 		}
-		p.Keep(l.conn, func(context.Context) error { return nil }) // the server may be full by now
+		p.discard(l.conn)
 	}
 }
 
@@ -220,7 +226,7 @@ func (p *Primary[C]) Spare(ctx context.Context) (C, error) {
 func (p *Primary[C]) IsStrained() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.trust.isStopgap || p.trust.isServerFull() || time.Since(p.lastKeptAt()) < restingLoginDelay
+	return p.trust.isStopgap || time.Since(p.trust.refusedAt) < stopgapTime || time.Since(p.lastKeptAt()) < restingLoginDelay
 }
 
 // Close ends the login, closes the kept connections, and waits for that. No other method may be running.

@@ -209,6 +209,8 @@ func TestOnlyAHolderStaysOnAServerThatMayBeFull(t *testing.T) {
 			s.MayBeFull = func(error) bool { return true }
 			s.timeOut(0)
 			s.wantUse(time.Minute, want...)
+			s.locked(func() { s.role = hooks.Standby })
+			s.wantUse(time.Minute)
 		})
 	}
 }
@@ -309,6 +311,25 @@ func TestConnectionIsKeptWhileTheWholeServerHangs(t *testing.T) {
 	play(t, hooks.Holding, movesAt(time.Hour, outcome{30 * time.Second, errFull}), func(s *scene) {
 		s.timeOut(30 * time.Second)
 		s.wantUse(31*time.Second, "old")
+	})
+}
+
+func TestKeptConnectionGivesUpItsPlaceAtAProxy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		place := make(chan struct{}, 1)
+		primary := redial.NewPrimary(func(context.Context) (string, error) {
+			place <- struct{}{}
+			return "", nil
+		}, func(string) { <-place })
+		defer primary.Close()
+		conn, _ := primary.Connect(t.Context()) // no login fails
+		time.Sleep(time.Minute)
+
+		primary.Keep(conn, outcome{after: time.Second}.request)
+		start := time.Now()
+		if _, err := primary.Connect(t.Context()); err != nil || time.Since(start) > 2100*time.Millisecond {
+			t.Errorf("Connect returns %v after %v", err, time.Since(start))
+		}
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"highlander/internal/base/retry"
 	"highlander/internal/connect/servererr"
 	"highlander/internal/hooks"
 )
@@ -50,6 +51,8 @@ type request struct {
 	abort context.CancelFunc
 	done  chan struct{}
 	err   error // set before done is closed
+
+	endedAt atomic.Pointer[time.Time]
 }
 
 // NewSlowConns returns a SlowConns that closes connections with discard.
@@ -89,6 +92,7 @@ func (s *SlowConns[C]) start(ctx context.Context, f func(context.Context) error)
 	s.running.Go(func() {
 		defer close(r.done)
 		r.err = f(r.ctx)
+		r.endedAt.Store(new(time.Now()))
 	})
 	return r
 }
@@ -223,6 +227,24 @@ func (s *SlowConns[C]) lastKeptAt() time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.keptAt
+}
+
+// dropAnsweredAfter closes each connection that has answered and then waited for d, until stop is called. It
+// polls, because a connection may be kept only after the call.
+func (s *SlowConns[C]) dropAnsweredAfter(d time.Duration) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	s.running.Go(func() {
+		for wait := d; retry.Sleep(ctx, wait); wait = handOverTime {
+			s.mu.Lock()
+			for r := range s.kept {
+				if at := r.endedAt.Load(); at != nil && time.Since(*at) >= d {
+					r.abort()
+				}
+			}
+			s.mu.Unlock()
+		}
+	})
+	return cancel
 }
 
 // dropLater ends the kept requests after keepTime, because they may occupy the place that a login needs. Call it

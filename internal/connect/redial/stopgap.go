@@ -35,6 +35,8 @@ type trust struct {
 	loginTook   time.Duration // the duration of the latest login
 	isSlowStart bool          // that was the first login, and it was slow
 
+	refusal refusal // at refusedAt
+
 	// Every node may use a stopgap for stopgapTime after each of these.
 	refusedAt time.Time // by a full server, since the latest stall that the node has noticed
 	pauseEnd  time.Time // of the pause after a slow login
@@ -42,6 +44,20 @@ type trust struct {
 	mustLogIn   bool      // the stopgap is to be replaced, even if the node rests
 	isSwitching bool      // the store replaces the stopgap because of mustLogIn, and not after a time-out
 	retryAt     time.Time // when the next login beside the stopgap is due
+}
+
+// refusal is what a failed login says about the server.
+type refusal int
+
+const (
+	notFull refusal = iota
+	perhapsFull
+	full
+)
+
+// allowsStopgap lets a mere suspicion keep a child running, because a new primary knows that lease too.
+func (r refusal) allowsStopgap(ctx context.Context) bool {
+	return r == full || r == perhapsFull && hooks.RoleOf(ctx) == hooks.Holding
 }
 
 // loginInfo describes a login that has succeeded.
@@ -112,10 +128,10 @@ func (t *trust) noteLogin(ctx context.Context, l loginInfo) {
 
 // noteFailure records a failed login. The refusal of a resting node does not count, so that the node tries
 // again before it begins a lease.
-func (t *trust) noteFailure(ctx context.Context, isFull bool) {
+func (t *trust) noteFailure(ctx context.Context, r refusal) {
 	t.postponeLogin(ctx)
-	if isFull && !hooks.IsResting(ctx) {
-		t.refusedAt = time.Now()
+	if r.allowsStopgap(ctx) && !hooks.IsResting(ctx) {
+		t.refusal, t.refusedAt = r, time.Now()
 	}
 }
 
@@ -127,11 +143,22 @@ func (t *trust) postponeLogin(ctx context.Context) {
 	t.retryAt = time.Now().Add(longest - rand.N(longest/2))
 }
 
-func (t *trust) isServerFull() bool { return time.Since(t.refusedAt) < stopgapTime }
+func (t *trust) isServerFull(ctx context.Context) bool {
+	return t.refusal.allowsStopgap(ctx) && time.Since(t.refusedAt) < stopgapTime
+}
+
+// queuePatience returns how long a login may stay unanswered beside a kept connection that has answered. A full
+// server would have refused it by then, so the login probably waits at a proxy for that connection's place.
+func (t *trust) queuePatience(ctx context.Context) time.Duration {
+	if hooks.IsResting(ctx) || t.isServerFull(ctx) {
+		return keepTime
+	}
+	return fullPause + 2*t.loginTook
+}
 
 // isUsable reports whether the node of ctx may use the connection.
 func (t *trust) isUsable(ctx context.Context) bool {
-	isAllowed := hooks.IsResting(ctx) || t.isServerFull() || time.Since(t.pauseEnd) < stopgapTime
+	isAllowed := hooks.IsResting(ctx) || t.isServerFull(ctx) || time.Since(t.pauseEnd) < stopgapTime
 	return !t.isStopgap || isAllowed
 }
 
