@@ -110,6 +110,7 @@ func (c *Cluster) step() leasing.Instant {
 	if ready.Renewed {
 		c.stalls.noteRenewal()
 	}
+	c.stalls.checkPeers(c.node, ready.Renewed)
 
 	for _, r := range ready.Writes {
 		c.writes.add(r, c.isUrgent())

@@ -15,9 +15,18 @@ const lockRecoveryTime = time.Minute
 // fastWrite is less than a round trip to a server whose distance makes a login slow.
 const fastWrite = 100 * time.Millisecond
 
+const (
+	// A write that takes slowWrite shows a stall in which another node may have timed out.
+	slowWrite = 500 * time.Millisecond
+
+	// failOverTime is how long after a stall a fail-over can still be its consequence.
+	failOverTime = time.Minute
+)
+
 // stalls tells the store when its connection may lead to a former primary. Only the goroutine of loop changes it.
 type stalls struct {
 	hasTimedOut bool      // since the last confirmed renewal
+	slowAt      time.Time // when a slow write or a stall last ended
 	lockedAt    time.Time // when the watch last found the records locked
 
 	mu   sync.Mutex
@@ -56,6 +65,9 @@ func (s *stalls) noteWatchError(err error) {
 }
 
 func (s *stalls) noteWrite(took time.Duration, err error) {
+	if took >= slowWrite {
+		s.slowAt = time.Now()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.last.AreWritesFast = err == nil && took < fastWrite
@@ -65,9 +77,21 @@ func (s *stalls) noteWrite(took time.Duration, err error) {
 // latest login may be older than a fail-over, although it was prompt.
 func (s *stalls) noteRenewal() {
 	if s.hasTimedOut {
-		s.hasTimedOut = false
+		s.hasTimedOut, s.slowAt = false, time.Now()
 		s.report()
 	}
+}
+
+// checkPeers looks for a node that is missing after a stall. If the fail-over came between two nodes' logins,
+// that node is on the new primary. The check reads all sessions, so it normally runs only after a renewal.
+func (s *stalls) checkPeers(node *leasing.Node, hasRenewed bool) {
+	if !hasRenewed && !s.last.IsPeerMissing {
+		return
+	}
+	isMissing := time.Since(s.slowAt) < failOverTime && !node.IsResting() && node.IsPeerMissing()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.last.IsPeerMissing = isMissing
 }
 
 // checkHolders reports a stall when a resting node no longer sees the holders renew. Its own time-outs are so

@@ -100,3 +100,40 @@ func TestRestingNodeNoticesThatTheHoldersHaveLeft(t *testing.T) {
 		})
 	}
 }
+
+func TestPeerIsMissedOnlyAfterAStall(t *testing.T) {
+	for name, tt := range map[string]struct{ stalls, closes, want bool }{
+		"it falls silent after a stall": {stalls: true, want: true},
+		"it closes after a stall":       {stalls: true, closes: true},
+		"it just falls silent":          {},
+	} {
+		inBubble(t, func(b *bubble) {
+			node, s := b.listeningNode("a")
+			b.acquire(node, "id")
+			peer, peerStore := b.listeningNode("b")
+			peer.SetHint("idle")
+			s.dropsWrites.Store(tt.stalls)
+			time.Sleep(6 * time.Second)
+			s.dropsWrites.Store(false)
+
+			if tt.closes {
+				if err := peer.Close(); err != nil {
+					b.Error(err)
+				}
+			}
+			peerStore.dropsWrites.Store(true)
+			for _, session := range []string{"silent", "expired"} {
+				time.Sleep(8 * time.Second)
+				if got := s.stall().IsPeerMissing; got != tt.want {
+					b.Errorf("%s: IsPeerMissing = %t while its session is %s", name, got, session)
+				}
+			}
+
+			peerStore.dropsWrites.Store(false)
+			time.Sleep(3 * time.Second)
+			if s.stall().IsPeerMissing {
+				b.Errorf("%s: the peer is still missed after its return", name)
+			}
+		})
+	}
+}

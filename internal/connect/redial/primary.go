@@ -88,14 +88,14 @@ func (p *Primary[C]) refusalOf(err error) refusal {
 }
 
 // IsOutdated reports whether the connection must be replaced before the node of ctx uses it again. It also
-// starts the logins beside a stopgap, which run in the background, so that renewals do not wait for them.
+// starts the logins beside a usable connection, which run in the background, so that renewals do not wait.
 func (p *Primary[C]) IsOutdated(ctx context.Context) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := &p.trust
 	t.update(ctx)
 	switch {
-	case t.isStopgap && t.mustLogIn:
+	case t.mustLogIn:
 		t.isSwitching = true
 		return true
 	case !t.isUsable(ctx):

@@ -355,3 +355,24 @@ func TestKeptConnectionGivesUpItsPlaceAtAPooler(t *testing.T) {
 		}
 	})
 }
+
+func TestNodeLooksForAMissingPeer(t *testing.T) {
+	for name, tt := range map[string]struct {
+		login outcome
+		stall hooks.Stall
+		want  []string
+	}{
+		"logins lead to the old server at first": {outcome{}, hooks.Stall{IsPeerMissing: true, AreWritesFast: true}, []string{"old", "new"}},
+		"logins fail at first":                   {outcome{err: errDown}, hooks.Stall{IsPeerMissing: true, AreWritesFast: true}, []string{"old", "new"}},
+		"the server is slow":                     {outcome{}, hooks.Stall{IsPeerMissing: true}, []string{"old"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, hooks.Holding, movesAt(20*time.Second, tt.login), func(s *scene) {
+				s.locked(func() { s.stall = tt.stall })
+				s.work(15 * time.Second)
+				s.wantUse(10*time.Second, tt.want...)
+				s.wantLogins(0, 10)
+			})
+		})
+	}
+}

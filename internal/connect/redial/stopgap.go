@@ -41,9 +41,9 @@ type trust struct {
 	refusedAt time.Time // by a full server, since the latest stall that the node has noticed
 	pauseEnd  time.Time // of the pause after a slow login
 
-	mustLogIn   bool      // the stopgap is to be replaced, even if the node rests
-	isSwitching bool      // the store replaces the stopgap because of mustLogIn, and not after a time-out
-	retryAt     time.Time // when the next login beside the stopgap is due
+	mustLogIn   bool      // the connection is to be replaced, even if the node rests
+	isSwitching bool      // the store replaces it because of mustLogIn, and not after a time-out
+	retryAt     time.Time // when the next login beside it is due
 }
 
 // refusal is what a failed login says about the server.
@@ -169,7 +169,10 @@ func (t *trust) prefersStopgap(ctx context.Context) bool {
 	return t.isStopgap && !t.mustLogIn && (isPausing || followsHolders(ctx))
 }
 
-// isLoginDue reports whether a login beside the stopgap is due within the given time.
+// isLoginDue reports whether a login beside the connection is due within the given time. A missing node may be
+// on a new primary, or just dead. So it does not make the connection a stopgap, and a slow server is spared.
 func (t *trust) isLoginDue(ctx context.Context, within time.Duration) bool {
-	return t.isStopgap && !followsHolders(ctx) && time.Until(t.retryAt) <= within
+	stall := hooks.StallOf(ctx)
+	isInDoubt := t.isStopgap || stall.IsPeerMissing && stall.AreWritesFast
+	return isInDoubt && !followsHolders(ctx) && time.Until(t.retryAt) <= within
 }

@@ -52,6 +52,7 @@ var fixedFailOvers = []failOver{
 	{server: "redis", ownClient: true, fault: cannotCommit, route: proxyRefuses, move: 7, wake: 14, lateNode: true},
 	{server: "postgres", fault: fallsSilent, route: nameMoves, move: 6},
 	{server: "mysql", ownClient: true, fault: hangs, route: nameMoves, move: 5, wake: 9, lateNode: true},
+	{server: "mysql", ownClient: true, fault: hangs, route: nameMoves, move: 10, wake: 9},
 	{server: "redis", fault: hangs, route: proxySwitches, move: 5, wake: 9, isCrowd: true},
 	{server: "mysql", fault: hangs, route: proxyRefuses, move: 12, wake: 9, lateNode: true},
 	{server: "mysql", fault: cannotCommit, route: nameMoves, move: 7, wake: 99, ttl: 22, keepsChild: true},
@@ -122,6 +123,10 @@ func (f failOver) needsFencing() bool {
 	isBlocked := f.route == proxyHolds || f.route == proxyRefuses
 	return f.wake < 6 || f.wake <= f.move && !isBlocked
 }
+
+// staysTogether reports whether all nodes must end up on one server, even if that is the old primary. Each has
+// noticed the stall, and would be missed soon.
+func (f failOver) staysTogether() bool { return f.wake >= 6 && !f.lateNode && !f.isCrowd }
 
 func (f failOver) leaseTime() time.Duration { return seconds(cmp.Or(f.ttl, 12)) }
 

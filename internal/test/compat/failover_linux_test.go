@@ -115,13 +115,10 @@ func compareFailOver(t *testing.T, f failOver, subject, base *release, newSite s
 
 // check returns what is wrong with an outcome, however a release does.
 func (f failOver) check(o outcome) (violations []suite.Violation) {
-	if f.needsFencing() {
-		return nil
-	}
-	if o.overlap > 0 {
+	if o.overlap > 0 && (!f.needsFencing() || f.staysTogether()) {
 		violations = append(violations, ruleOneChild.Violationf("children overlap for %v", o.overlap))
 	}
-	if f.fault == isFull { // a node that has lost its connection cannot return
+	if f.needsFencing() || f.fault == isFull { // a node cannot return to a full server
 		return violations
 	}
 	if len(o.strays) > 0 {

@@ -186,6 +186,19 @@ func (n *Node) abortRideOut() {
 	}
 }
 
+// IsPeerMissing reports whether another node has stopped renewing without having closed. An expired session
+// counts until it is deleted, or until its node has begun a new session.
+func (n *Node) IsPeerMissing() bool {
+	for _, s := range n.sessions.byKey {
+		isOverdue := s.isLive() && n.now.Sub(s.silentFrom(s.changedAt)) >= idleWatchTimeout(n.sessions.timeout(s))
+		isExpired := s.Ended && !s.Closed && n.sessions.census.peers[s.Node] == 0
+		if (isOverdue || isExpired) && !s.defunct && s.Node != n.config.Name {
+			return true
+		}
+	}
+	return false
+}
+
 // HandleDeathProof tells this node whether the server has proved that a process is dead. The driver monitors
 // the process that [Node.Neighbour] names, and calls HandleDeathProof when store.DeathProver.AwaitDeath
 // returns for that process.
