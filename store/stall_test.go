@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"highlander/internal/base/retry"
 	"highlander/internal/connect/servererr"
 	"highlander/internal/hooks"
 	"highlander/store"
@@ -18,6 +19,7 @@ type listeningStore struct {
 	store.Store
 	watchCtx    atomic.Pointer[context.Context]
 	dropsWrites atomic.Bool
+	nextDelay   atomic.Int64 // of one write, as a time.Duration
 }
 
 func (s *listeningStore) Watch(ctx context.Context, tell func(store.Changes)) error {
@@ -28,6 +30,9 @@ func (s *listeningStore) Watch(ctx context.Context, tell func(store.Changes)) er
 func (s *listeningStore) Swap(ctx context.Context, records ...store.Record) error {
 	if s.dropsWrites.Load() {
 		return nil
+	}
+	if delay := time.Duration(s.nextDelay.Swap(0)); delay > 0 && !retry.Sleep(ctx, delay) {
+		return ctx.Err()
 	}
 	return s.Store.Swap(ctx, records...)
 }
@@ -59,6 +64,21 @@ func TestStoreIsToldOfTheStartAndTheEndOfAStall(t *testing.T) {
 	})
 }
 
+func TestStoreIsToldOfTheEndOfAStallThatItHasReported(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		node, s := b.listeningNode("a")
+		b.acquire(node, "id")
+		resume := b.server.Refuse(servererr.Mark(errors.New("timeout"), servererr.Slow))
+		time.Sleep(time.Second) // too short for the watch to time out
+		resume()
+		resumedAt := time.Now()
+		time.Sleep(3 * time.Second)
+		if s.stall().At.Before(resumedAt) {
+			b.Errorf("got %+v, want a stall after %v", s.stall(), resumedAt)
+		}
+	})
+}
+
 func TestLockExplainsTheSilenceOfTheHolders(t *testing.T) {
 	for cause, want := range map[servererr.Cause]bool{servererr.Locked: false, servererr.Slow: true} {
 		inBubble(t, func(b *bubble) {
@@ -80,7 +100,7 @@ func TestRestingNodeNoticesThatTheHoldersHaveLeft(t *testing.T) {
 			lease := b.acquire(holder, "id")
 			var node *store.Cluster
 			var s *listeningStore
-			for i := range 24 { // their renewals keep each watch from timing out
+			for i := range 24 {
 				node, s = b.listeningNode(fmt.Sprint("n", i))
 				node.SetHint("idle")
 			}
@@ -93,7 +113,10 @@ func TestRestingNodeNoticesThatTheHoldersHaveLeft(t *testing.T) {
 				_ = lease.Release(b.Context()) // a failure would count as a stall
 			}
 			holderStore.dropsWrites.Store(true)
-			time.Sleep(8 * time.Second)
+			for i := range 8 { // resting nodes renew so rarely that the watch could time out
+				node.SetHint(hooks.Hint(fmt.Sprint("idle ", i)))
+				time.Sleep(time.Second)
+			}
 			if stall := s.stall(); !stall.AreHoldersSilent || stall.At.IsZero() != hasReleased {
 				b.Errorf("released: %t; got %+v", hasReleased, stall)
 			}
@@ -102,16 +125,21 @@ func TestRestingNodeNoticesThatTheHoldersHaveLeft(t *testing.T) {
 }
 
 func TestPeerIsMissedOnlyAfterAStall(t *testing.T) {
-	for name, tt := range map[string]struct{ stalls, closes, want bool }{
-		"it falls silent after a stall": {stalls: true, want: true},
-		"it closes after a stall":       {stalls: true, closes: true},
-		"it just falls silent":          {},
+	for name, tt := range map[string]struct {
+		delay                time.Duration
+		stalls, closes, want bool
+	}{
+		"it falls silent after a slow write": {delay: time.Second, want: true},
+		"it falls silent after a stall":      {stalls: true, want: true},
+		"it closes after a stall":            {stalls: true, closes: true},
+		"it just falls silent":               {},
 	} {
 		inBubble(t, func(b *bubble) {
 			node, s := b.listeningNode("a")
 			b.acquire(node, "id")
 			peer, peerStore := b.listeningNode("b")
 			peer.SetHint("idle")
+			s.nextDelay.Store(int64(tt.delay))
 			s.dropsWrites.Store(tt.stalls)
 			time.Sleep(6 * time.Second)
 			s.dropsWrites.Store(false)

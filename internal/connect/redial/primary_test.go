@@ -376,3 +376,44 @@ func TestNodeLooksForAMissingPeer(t *testing.T) {
 		})
 	}
 }
+
+func TestIdleConnectionOfAPoolIsOnlyAStopgap(t *testing.T) {
+	dial := movesAt(30*time.Second, outcome{err: errFull})
+	play(t, hooks.Holding, func(ctx context.Context, at time.Duration) (string, outcome) {
+		if redial.NeedsNewConn(ctx) {
+			return dial(ctx, at)
+		}
+		return "idle", outcome{}
+	}, func(s *scene) {
+		s.timeOut(time.Hour)
+		s.wantUse(40*time.Second, "idle", "new")
+	})
+}
+
+func TestRefusalOfARestingNodeAllowsNoLease(t *testing.T) {
+	play(t, hooks.Standby, movesAt(5*time.Second, outcome{err: errFull}), func(s *scene) {
+		s.locked(func() { s.role, s.stall = hooks.Resting, hooks.Stall{At: time.Now(), AreHoldersSilent: true} })
+		s.wantUse(3*time.Second, "old")
+		s.wantLogins(1, 1)
+		s.locked(func() { s.role = hooks.Standby })
+		if s.MayWrite(s.context()) {
+			s.t.Error("the node may write without another login")
+		}
+	})
+}
+
+func TestStopgapEndsAfterThePauseOfAnOverloadedServer(t *testing.T) {
+	slow := movesAt(time.Hour, outcome{after: 5 * time.Second})
+	play(t, hooks.Standby, func(ctx context.Context, at time.Duration) (string, outcome) {
+		if at > 12*time.Second {
+			return "", outcome{err: errDown}
+		}
+		return slow(ctx, at)
+	}, func(s *scene) {
+		s.timeOut(0)
+		s.wantUse(11*time.Second, "old")
+		s.timeOut(0)
+		s.wantUse(time.Minute, "old")
+		s.wantUse(time.Minute)
+	})
+}
