@@ -24,6 +24,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"sync"
 	"time"
 
@@ -145,6 +146,8 @@ func (s *redisStore) Swap(ctx context.Context, records ...store.Record) error {
 		return errNewRun
 	case errors.Is(err, redis.ErrClosed) && to.connectErr != nil:
 		return s.explain(to.connectErr)
+	case (errors.Is(err, redis.ErrClosed) || errors.Is(err, net.ErrClosed)) && to.endWatch != nil && to.client.isRetired.Load():
+		return nil // a newer login has replaced the pool, which is no failure of the server
 	case errors.Is(err, redis.ErrClosed) && to.endWatch != nil:
 		return redial.Unreachable(fmt.Errorf("the connection was given up, and Watch has not begun on a new one: %w", err))
 	case errors.Is(err, errHandshake) && isClosed(err) && !to.disconnected:
