@@ -56,23 +56,24 @@ func NewPrimary[C any](login func(context.Context) (C, error), discard func(C)) 
 	p := &Primary[C]{SlowConns: NewSlowConns(discard), connecting: make(chan struct{}, 1)}
 	p.spares, p.endSpares = context.WithCancel(context.Background())
 	p.logins = NewSharedLogin(func(ctx context.Context) (loggedIn[C], error) {
-		began, isNew := time.Now(), ctx.Value(needsNewKey{}) == true
+		began := time.Now()
 		conn, err := login(context.WithValue(ctx, dropKey{}, p.Drop))
-		p.noteResult(ctx, isNew, err)
-		return loggedIn[C]{conn, loginInfo{began, time.Now(), isNew}}, err
+		info := loginInfo{began: began, ended: time.Now(), isNew: ctx.Value(needsNewKey{}) == true}
+		p.noteResult(ctx, info, err)
+		return loggedIn[C]{conn, info}, err
 	}, func(l loggedIn[C]) { discard(l.conn) })
 	return p
 }
 
 // noteResult is called at the end of each login, whether or not a caller waits for it.
-func (p *Primary[C]) noteResult(ctx context.Context, isNew bool, err error) {
+func (p *Primary[C]) noteResult(ctx context.Context, l loginInfo, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
 	case err != nil:
 		p.dropLater()
 		p.trust.noteFailure(ctx, p.refusalOf(err))
-	case isNew:
+	case p.trust.isWorthASwitch(l):
 		p.trust.mustLogIn, p.trust.retryAt = true, time.Now() // so that Connect fetches the connection
 	}
 }

@@ -377,6 +377,40 @@ func TestNodeLooksForAMissingPeer(t *testing.T) {
 	}
 }
 
+func TestSlowSearchForAPeerDelaysNoRenewal(t *testing.T) {
+	play(t, hooks.Holding, movesAt(time.Hour, outcome{after: 3 * time.Second}), func(s *scene) {
+		s.locked(func() { s.stall = hooks.Stall{IsPeerMissing: true, AreWritesFast: true} })
+		for range 30 {
+			if time.Sleep(time.Second); s.IsOutdated(s.context()) {
+				s.t.Fatalf("the node gives up its connection at %v", time.Since(s.start))
+			}
+		}
+		synctest.Wait()
+		s.wantLogins(1, 3)
+	})
+}
+
+func TestOnlyADistantHolderRenewsBeforeItRepeatsALogin(t *testing.T) {
+	for _, tt := range []struct {
+		role  hooks.Role
+		usual time.Duration
+		want  []string
+	}{
+		{hooks.Holding, 500 * time.Millisecond, []string{"old", "new"}},
+		{hooks.Holding, 50 * time.Millisecond, []string{"new"}},
+		{hooks.Standby, 500 * time.Millisecond, []string{"new"}},
+	} {
+		play(t, tt.role, func(ctx context.Context, at time.Duration) (string, outcome) {
+			server, o := movesAt(2*time.Second, outcome{after: 3 * time.Second})(ctx, at)
+			o.after += tt.usual
+			return server, o
+		}, func(s *scene) {
+			s.timeOut(3 * time.Second)
+			s.wantUse(7*time.Second, tt.want...)
+		})
+	}
+}
+
 func TestIdleConnectionOfAPoolIsOnlyAStopgap(t *testing.T) {
 	dial := movesAt(30*time.Second, outcome{err: errFull})
 	play(t, hooks.Holding, func(ctx context.Context, at time.Duration) (string, outcome) {

@@ -121,9 +121,18 @@ func (t *trust) noteLogin(ctx context.Context, l loginInfo) {
 		t.isStopgap, t.retryAt = false, t.pauseEnd
 	case isCurrent:
 		t.isStopgap, t.refusedAt, t.pauseEnd = false, time.Time{}, time.Time{}
+	case hasWaited && t.loginTook >= Prompt && hooks.RoleOf(ctx) == hooks.Holding:
+		// Another login to a distant server could use up the lease, so the holder renews first.
+		t.pauseEnd, t.retryAt = l.ended, l.ended.Add(promptLogin)
 	}
 	t.mustLogIn, t.loginTook, t.isSlowStart = false, took, isFirst && isSlow
 	t.freshUntil = l.ended.Add(min(2*took+Prompt, promptLogin)) // time to read the records and renew
+}
+
+// isWorthASwitch reports whether a login should replace the connection. An unusually slow login has to be
+// repeated while renewals wait, so the node does not give up a trusted connection for it.
+func (t *trust) isWorthASwitch(l loginInfo) bool {
+	return l.isNew && (t.isStopgap || l.ended.Sub(l.began) <= t.loginTook+promptLogin)
 }
 
 // noteFailure records a failed login. The refusal of a resting node does not count, so that the node tries
