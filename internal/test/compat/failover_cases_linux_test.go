@@ -120,9 +120,10 @@ func (f failOver) needsFencing() bool {
 	if !f.hasPrimary() || f.fault != hangs && f.fault != cannotCommit {
 		return false
 	}
-	isBlocked := f.route == proxyHolds || f.route == proxyRefuses
-	return f.wake < 6 || f.wake <= f.move && !isBlocked
+	return f.wake < 6 || f.wake <= f.move && !f.blocksLogins()
 }
+
+func (f failOver) blocksLogins() bool { return f.route == proxyHolds || f.route == proxyRefuses }
 
 // staysTogether reports whether all nodes must end up on one server, even if that is the old primary. Each has
 // noticed the stall, and would be missed soon.

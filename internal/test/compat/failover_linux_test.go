@@ -147,6 +147,9 @@ func (f failOver) compare(o, released outcome) (violations []suite.Violation) {
 	if f.isCrowd { // resting nodes may be late, and a roll call waits up to a TTL for them
 		allowed += f.leaseTime()
 	}
+	if f.needsFencing() && f.blocksLogins() && f.wake < f.move { // until the move, only the old primary can be used
+		allowed += seconds(f.move - f.wake)
+	}
 	if o.gap > released.gap+allowed || o.stops > released.stops {
 		violations = append(violations, ruleNoLater.Violationf("%d stops for %v instead of %d for %v", o.stops, o.gap, released.stops, released.gap))
 	}
