@@ -16,15 +16,23 @@ import (
 // server is a connector whose logins take a while.
 type server struct {
 	driver.Connector
-	loginTime time.Duration
+	loginTime, pingTime time.Duration
 }
 
 func (s server) Connect(context.Context) (driver.Conn, error) {
 	time.Sleep(s.loginTime)
-	return conn{}, nil
+	return conn{pingTime: s.pingTime}, nil
 }
 
-type conn struct{ driver.Conn }
+type conn struct {
+	driver.Conn
+	pingTime time.Duration
+}
+
+func (c conn) ResetSession(context.Context) error {
+	time.Sleep(c.pingTime)
+	return nil
+}
 
 func (conn) Close() error { return nil }
 
@@ -65,6 +73,20 @@ func TestBorrowNewLogsInAndLeavesTheIdleConnections(t *testing.T) {
 			sqlstore.GiveBack(fresh)
 		})
 	}
+}
+
+func TestBorrowNewLogsInAfterSlowPings(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := openPool(t, server{pingTime: time.Second}, 0)
+		for _, idle := range []*sql.Conn{borrow(t, db), borrow(t, db)} {
+			sqlstore.GiveBack(idle)
+		}
+		fresh, err := sqlstore.BorrowNew(t.Context(), db)
+		if idle := db.Stats().Idle; err != nil || idle != 2 {
+			t.Errorf("BorrowNew returns %v, and leaves %d of 2 idle connections", err, idle)
+		}
+		sqlstore.GiveBack(fresh)
+	})
 }
 
 // The pool serves 25 of 1,000 requests a second, so a single waiter would expect to wait for 40 s.
