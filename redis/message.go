@@ -5,6 +5,7 @@ import (
 	"crypto/sha1" //nolint:gosec // scripts have no other hash, and a keyed hash does not depend on its collisions
 	"crypto/subtle"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,6 +29,7 @@ type message struct {
 
 	signed    string // the text that the signature covers
 	signature string // empty if there is none
+	isChecked bool   // records contains only what a read of the hash has confirmed
 }
 
 func parseMessage(payload string) (m message, err error) {
@@ -52,18 +54,25 @@ func (m message) isSigned(secret, channel string) bool {
 	return secret != "" && subtle.ConstantTimeCompare([]byte(m.signature), []byte(keyed(keyed(channel+"\n"+m.signed)))) == 1
 }
 
-// believe returns the records of a message that a writer has stored. It leaves out a record that may be genuine
-// only if that has been written again, and so has a further message.
-func (s *redisStore) believe(ctx context.Context, client *pool, now *snapshot, m message) ([]store.Record, error) {
-	if m.isSigned(now.secret, s.channel) {
-		return m.records, nil
+// believe returns those records of the first message that a writer has stored. It leaves out a record that may be
+// genuine only if that has been written again, and so has a further message.
+//
+// One read checks all unsigned messages of the batch. With a round trip for each, a distant node would fall behind
+// the writers, and see its own renewals too late.
+func (s *redisStore) believe(ctx context.Context, client *pool, now *snapshot, batch []*message) ([]store.Record, error) {
+	isTrusted := func(m *message) bool { return m.isChecked || m.isSigned(now.secret, s.channel) }
+	if isTrusted(batch[0]) {
+		return batch[0].records, nil
 	}
 
-	fields := []any{secretField}
-	for _, r := range m.records {
-		fields = append(fields, r.Key)
+	unsigned := slices.DeleteFunc(slices.Clone(batch), isTrusted)
+	fields := map[any]bool{secretField: true}
+	for _, m := range unsigned {
+		for _, r := range m.records {
+			fields[r.Key] = true
+		}
 	}
-	stored, err := s.read(ctx, client, fields...)
+	stored, err := s.read(ctx, client, slices.Collect(maps.Keys(fields))...)
 	if err != nil {
 		return nil, err
 	}
@@ -72,9 +81,13 @@ func (s *redisStore) believe(ctx context.Context, client *pool, now *snapshot, m
 	for _, r := range stored.records {
 		byKey[r.Key] = r
 	}
-	return slices.DeleteFunc(m.records, func(r store.Record) bool {
-		return r.Revision != byKey[r.Key].Revision || r.Value != byKey[r.Key].Value
-	}), nil
+	for _, m := range unsigned {
+		m.isChecked = true
+		m.records = slices.DeleteFunc(m.records, func(r store.Record) bool {
+			return r.Revision != byKey[r.Key].Revision || r.Value != byKey[r.Key].Value
+		})
+	}
+	return batch[0].records, nil
 }
 
 // parseRecord returns a record as it is stored. A value that was written by hand has no

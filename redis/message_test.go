@@ -4,11 +4,15 @@ package redis_test
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
 	"testing"
+	"time"
 
 	client "github.com/redis/go-redis/v9"
 
+	"highlander/internal/test/netproxy"
 	"highlander/store"
 	"highlander/store/storetest"
 )
@@ -60,5 +64,40 @@ func TestSignedMessageCostsNoRead(t *testing.T) {
 	}
 	if !server.says(t, "cmdstat_evalsha:calls=6,", "INFO", "commandstats") {
 		t.Errorf("want five writes, and one read of the new secret:\n%v", server.try(t, "INFO", "commandstats").Val())
+	}
+}
+
+// With a round trip for each message of a release up to 0.7, a distant node would see its own renewals too late.
+func TestBacklogOfUnsignedMessagesIsCheckedTogetherAndReportedInOrder(t *testing.T) {
+	t.Parallel()
+	server := startServer(t)
+	distant, err := netproxy.New(server.addr())
+	must(t, err)
+	t.Cleanup(distant.Close)
+	s := openStore(t, url(distant.Addr(), "highlander"))
+	closeLater(t, s)
+	must(t, s.Swap(t.Context(), store.Record{Key: "id/first", Value: "1"}))
+	w := storetest.Watch(t, s)
+	distant.SetRoundTrip(100 * time.Millisecond)
+
+	const messages = 60
+	server.do(t, "CONFIG", "RESETSTAT")
+	server.do(t, "EVAL", `
+		for i = 0, ARGV[1] - 1 do
+			local n = redis.call('hincrby', KEYS[1], '.n', 1)
+			redis.call('hset', KEYS[1], 'id/' .. i, '1.1 stored')
+			redis.call('publish', KEYS[1], '\n' .. n .. '\nid/' .. i .. '\n1.1 stored\nid/first\n1.1 forged')
+		end
+		return redis.call('hincrby', KEYS[1], '.size', ARGV[1])`, 1, "highlander", messages)
+	for i := range messages {
+		want := []store.Record{{Key: fmt.Sprint("id/", i), Revision: "1.1", Value: "stored"}}
+		if got := w.Next(); !slices.Equal(got.Records, want) {
+			t.Fatalf("the watch reports %+v, want %+v", got, want)
+		}
+	}
+
+	calls := regexp.MustCompile(`cmdstat_evalsha:calls=(\d+)`).FindStringSubmatch(server.try(t, "INFO", "commandstats").String())
+	if reads, _ := strconv.Atoi(calls[1]); reads > messages/2 {
+		t.Errorf("%d messages cost %d reads", messages, reads)
 	}
 }

@@ -17,6 +17,10 @@ import (
 // loginPatience is how long a node waits for a step of a login before it begins another login.
 const loginPatience = 1250 * time.Millisecond
 
+// maxBacklog is how many messages can wait for a Watch, and so be verified with one read. Further messages wait
+// in the socket.
+const maxBacklog = 256
+
 // subscription is a connection that receives the changes. It can outlast a Watch.
 type subscription struct {
 	pool     *pool
@@ -60,7 +64,7 @@ func (s *redisStore) tryLogin(ctx context.Context, primary *pool, progress *redi
 	}
 	progress.Waiting(primary.timeout + loginPatience) // the dialer of a program reports nothing
 
-	sub := &subscription{pool: s.source.poolFor(primary, redial.NeedsNewConn(ctx)), channel: s.channel, received: make(chan any)}
+	sub := &subscription{pool: s.source.poolFor(primary, redial.NeedsNewConn(ctx)), channel: s.channel, received: make(chan any, maxBacklog)}
 	sub.life, sub.end = context.WithCancelCause(withDialReport(context.Background(), func(conn net.Conn, lookup redial.Lookup) {
 		progress.Connected(conn.RemoteAddr().String(), lookup, loginPatience)
 		context.AfterFunc(sub.life, func() { _ = conn.Close() }) // go-redis cannot interrupt a login
@@ -162,16 +166,25 @@ func (sub *subscription) awaitConfirmation(ctx context.Context) error {
 	}
 }
 
-// receive returns the next message, or errSilent if a quiet connection gives no sign of life.
-func (sub *subscription) receive(ctx context.Context) (*redis.Message, error) {
-	for {
+// receive waits for a message, and returns it with the backlog behind it. It returns errSilent if a quiet
+// connection gives no sign of life.
+func (sub *subscription) receive(ctx context.Context) (batch []*message, _ error) {
+	for len(batch) == 0 || (len(sub.received) > 0 && len(batch) < maxBacklog) {
 		limited, cancel := context.WithTimeoutCause(ctx, quietInterval+sub.pool.timeout, errSilent)
 		ask := time.AfterFunc(quietInterval, sub.repeat)
-		m, err := sub.next(limited)
+		received, err := sub.next(limited)
 		ask.Stop()
 		cancel()
-		if m != nil || err != nil {
-			return m, err
+		if err != nil {
+			return nil, err
+		}
+		if received != nil {
+			m, err := parseMessage(received.Payload)
+			if err != nil {
+				return nil, err
+			}
+			batch = append(batch, &m)
 		}
 	}
+	return batch, nil
 }

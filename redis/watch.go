@@ -102,22 +102,19 @@ func (s *redisStore) watch(ctx context.Context, sub *subscription, on *target, t
 	}
 	tell(store.Changes{All: true, Forgot: forgot, Records: now.records})
 
-	for !s.subscriptions.IsOutdated(ctx) {
-		received, err := sub.receive(ctx)
-		if err != nil {
-			return err
+	for batch := []*message(nil); !s.subscriptions.IsOutdated(ctx); batch = batch[1:] {
+		if len(batch) == 0 {
+			if batch, err = sub.receive(ctx); err != nil {
+				return err
+			}
 		}
-		m, err := parseMessage(received.Payload)
-		if err != nil {
-			return err
-		}
-		if m.run != "" && on.run == "" {
+		if m := batch[0]; m.run != "" && on.run == "" {
 			s.mu.Lock()
 			on.announcedRun = m.run
 			s.mu.Unlock()
 		}
 
-		changed, err := s.advance(ctx, on.client, &now, m)
+		changed, err := s.advance(ctx, on.client, &now, batch)
 		if err != nil {
 			return err
 		}
@@ -230,10 +227,10 @@ func (s *redisStore) read(ctx context.Context, client *pool, only ...any) (now s
 	return now, nil
 }
 
-// advance returns the records that have changed with a message. A message from before the
+// advance returns the records that have changed with the first message of a batch. A message from before the
 // read changes nothing.
-func (s *redisStore) advance(ctx context.Context, client *pool, now *snapshot, m message) ([]store.Record, error) {
-	switch {
+func (s *redisStore) advance(ctx context.Context, client *pool, now *snapshot, batch []*message) ([]store.Record, error) {
+	switch m := batch[0]; {
 	case m.run != now.run && m.run != "" && now.run != "":
 		return nil, errNewRun
 	case now.last == 0 && len(now.records) == 0:
@@ -246,7 +243,7 @@ func (s *redisStore) advance(ctx context.Context, client *pool, now *snapshot, m
 		return again.records, err
 	case m.number == now.last+1:
 		now.last, now.caughtUp = m.number, true
-		return s.believe(ctx, client, now, m)
+		return s.believe(ctx, client, now, batch)
 	case m.number <= now.last && !now.caughtUp:
 		return nil, nil
 	}
