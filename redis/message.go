@@ -2,6 +2,7 @@ package redis
 
 import (
 	"context"
+	"crypto/fips140"
 	"crypto/sha1" //nolint:gosec // scripts have no other hash, and a keyed hash does not depend on its collisions
 	"crypto/subtle"
 	"fmt"
@@ -49,9 +50,11 @@ func parseMessage(payload string) (m message, err error) {
 }
 
 // isSigned reports whether the message has the signature that swap.lua gives it on a channel.
+// FIPS 140-only mode forbids SHA-1, so there every message counts as unsigned.
 func (m message) isSigned(secret, channel string) bool {
 	keyed := func(text string) string { return fmt.Sprintf("%x", sha1.Sum([]byte(secret+text))) } //nolint:gosec // see the import
-	return secret != "" && subtle.ConstantTimeCompare([]byte(m.signature), []byte(keyed(keyed(channel+"\n"+m.signed)))) == 1
+	canVerify := secret != "" && !fips140.Enforced()
+	return canVerify && subtle.ConstantTimeCompare([]byte(m.signature), []byte(keyed(keyed(channel+"\n"+m.signed)))) == 1
 }
 
 // believe returns those records of the first message that a writer has stored. It leaves out a record that may be

@@ -19,6 +19,7 @@ package redis
 import (
 	"cmp"
 	"context"
+	"crypto/fips140"
 	"crypto/rand"
 	_ "embed"
 	"errors"
@@ -38,8 +39,15 @@ import (
 var (
 	//go:embed swap.lua
 	swapText   string
-	swapScript = redis.NewScript(swapText)
+	swapScript = newScript(swapText)
 )
+
+// newScript also works in FIPS 140-only mode. The SHA-1 of a script is only its name in the server's cache.
+// redis.NewScriptServerSHA would need the right to run SCRIPT LOAD.
+func newScript(text string) (script *redis.Script) {
+	fips140.WithoutEnforcement(func() { script = redis.NewScript(text) })
+	return script
+}
 
 var errNewRun = errors.New("the server may have restarted or failed over, and Watch has not begun since")
 

@@ -19,7 +19,7 @@ import (
 var (
 	//go:embed read.lua
 	readText   string
-	readScript = redis.NewScript(readText)
+	readScript = newScript(readText)
 )
 
 // errMissed makes the cluster read all records again.
