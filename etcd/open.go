@@ -34,6 +34,9 @@ const (
 // them, with the client's settings, so that it can leave a member that hangs. If the program has
 // replaced the client's KV or Watcher, the cluster uses those and the client's connections instead.
 //
+// The client's gRPC interceptors and stats handlers also see the cluster's connection, because clientv3
+// cannot dial without them.
+//
 // Logins always use the client's connections. Set DialKeepAliveTime and DialKeepAliveTimeout, so
 // that the client leaves a dead member. With a user on etcd 3.4, use [Open], because clientv3
 // cannot renew an expired login there. [Open] also suits a small etcd better, because clientv3 logs in

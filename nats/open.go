@@ -34,6 +34,9 @@ const DefaultTTL = 18 * time.Second
 // before the first call. Timeout limits only the dial. With a Dialer or CustomDialer it also limits the
 // login.
 //
+// The options may be the Opts of the program's connection. The cluster calls the callbacks that a login
+// needs, such as UserJWT, but no handler of events, such as ClosedCB or AsyncErrorCB.
+//
 // The bucket has the leases; other buckets are other clusters. Its name is DefaultBucket if
 // empty. If there is no such bucket, it is made as described, with a history of 1.
 func New(client nats.Options, bucket jetstream.KeyValueConfig, opts ...store.Option) (*store.Cluster, error) {
@@ -112,9 +115,7 @@ func open(d *dialer, bucket jetstream.KeyValueConfig, o store.Options) (*store.C
 	client := &d.options
 	client.AllowReconnect, client.RetryOnFailedConnect = false, false // see connection
 	client.PingInterval, client.MaxPingsOut = keepTime, 2             // see activeConn.ping
-	if client.AsyncErrorCB == nil {                                   // the default writes to stderr
-		client.AsyncErrorCB = func(*nats.Conn, *nats.Subscription, error) {}
-	}
+	removeHandlers(client)
 
 	o.TTL = cmp.Or(o.TTL, DefaultTTL)
 	o.Logger = async.Logger(cmp.Or(o.Logger, slog.Default())) // shared with the cluster, which flushes it
@@ -128,4 +129,13 @@ func open(d *dialer, bucket jetstream.KeyValueConfig, o store.Options) (*store.C
 	s.life, s.end = context.WithCancel(context.Background())
 	s.logins, s.slow = redial.NewSharedLogin(s.login, (*connection).Close), redial.NewSlowConns((*connection).Close)
 	return store.New(s, o)
+}
+
+// removeHandlers keeps the events of the cluster's connections from the program. The cluster replaces its
+// connection after every fault, and many programs exit when a connection closes.
+func removeHandlers(o *nats.Options) {
+	o.ConnectedCB, o.DisconnectedCB, o.DisconnectedErrCB, o.ClosedCB = nil, nil, nil, nil
+	o.ReconnectedCB, o.ReconnectErrCB, o.ReconnectToServerCB, o.CustomReconnectDelayCB = nil, nil, nil, nil
+	o.DiscoveredServersCB, o.LameDuckModeHandler = nil, nil
+	o.AsyncErrorCB = func(*nats.Conn, *nats.Subscription, error) {} // the default writes to stderr
 }
