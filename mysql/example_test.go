@@ -13,7 +13,8 @@ import (
 
 // The program has a pool already, and the cluster borrows its connections.
 func ExampleNew() {
-	db, err := sql.Open("mysql", os.Getenv("DATABASE_DSN"))
+	// The time-out keeps dials of a silent address from blocking the pool.
+	db, err := sql.Open("mysql", "app:"+os.Getenv("DB_PASSWORD")+"@tcp(db.internal)/app?timeout=5s")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -41,7 +42,7 @@ func ExampleNew() {
 
 // A URL, as the highlander command takes it.
 func ExampleOpen() {
-	cluster, err := mysql.Open("mysql://app@db.internal/app?tls=true&password-file=/run/secrets/db")
+	cluster, err := mysql.Open("mysql://app@db.internal/highlander?tls=true&password-file=/run/secrets/db")
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -29,11 +29,16 @@ const (
 
 // New returns a cluster that uses db, the program's own pool of go-sql-driver/mysql connections.
 // The leases are stored in the named table, or in [DefaultTable] if table is empty. Nodes that use
-// different tables form different clusters.
+// different tables form different clusters. Tell your migration tool to ignore the table, or it may
+// drop it.
 //
 // The cluster reserves one connection of the pool, and gives it back with its settings unchanged.
-// Raise SetMaxOpenConns by one for each cluster. Close the cluster before the pool; the cluster
+// While the server does not answer, it takes up to four, or ten if half of the pool stays free. So
+// raise SetMaxOpenConns by four for each cluster. Close the cluster before the pool; the cluster
 // does not close the pool.
+//
+// Add timeout=5s to the DSN. Without it, dials of a silent address can block a full pool for two
+// minutes, also for the program.
 //
 // A shared pool has limits that [Open] avoids:
 //   - If MaxOpenConns is 1 or 2, or once the pool has freed no connection for five TTLs, the node

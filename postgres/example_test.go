@@ -44,7 +44,8 @@ func ExampleNew() {
 
 // The program uses database/sql, directly or through GORM or sqlx.
 func ExampleNewDB() {
-	db, err := sql.Open("pgx", os.Getenv("DATABASE_URL")) // or "postgres", for lib/pq
+	// The time-out keeps dials of a silent address from blocking the pool.
+	db, err := sql.Open("pgx", "postgres://app@db.internal/app?connect_timeout=5") // or "postgres", for lib/pq
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -126,7 +126,7 @@ func TestPoolOfNew2IsRefused(t *testing.T) {
 	t.Cleanup(pool.Close)
 
 	_, err = postgres.New(pool, "")
-	wantLine(t, err, "pgxpool.New2", "stdlib.OpenDBFromPool")
+	wantLine(t, err, "pgxpool.New2", "connection string to Open")
 
 	db := stdlib.OpenDBFromPool(pool)
 	t.Cleanup(func() { _ = db.Close() })

@@ -49,7 +49,7 @@ func checkURL(t *testing.T, databaseURL string) {
 }
 
 func checkSQLDB(t *testing.T, server *servers.Postgres) {
-	connector, err := pq.NewConnector(server.URL())
+	connector, err := pq.NewConnector(server.URL() + "&connect_timeout=5")
 	suite.Must(t, err)
 	db := sql.OpenDB(connector)
 	defer func() { suite.Must(t, db.Close()) }()

@@ -26,6 +26,7 @@ type acceptingPeer struct {
 }
 
 func (p *acceptingPeer) Connect(ctx context.Context) (driver.Conn, error) {
+	httptrace.ContextClientTrace(ctx).ConnectStart("tcp", "127.0.0.1:3306")
 	httptrace.ContextClientTrace(ctx).ConnectDone("tcp", "127.0.0.1:3306", nil)
 	after, err := p.answer()
 	select {
