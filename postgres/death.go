@@ -40,9 +40,15 @@ const (
 	// Those who wait take the lock shared, or each could take the other for the living process.
 	isFree = `select case when pg_try_advisory_lock_shared($1) then pg_advisory_unlock_shared($1) else false end`
 
-	// A statement that runs for long keeps VACUUM from its work, so each wait is short.
-	// Its time-out is caught, or the log of the server would have an error each time.
-	// The lock is a setting, or pg_stat_statements would keep an entry for each process.
+	// A long statement holds back VACUUM, so a wait lasts at most 3 s. It also ends before the server would
+	// log it as a slow statement or a lock wait. Below a threshold of 250 ms, that would take too many
+	// statements, and the longest wait is logged least often.
+	prepareWait = `select set_config('lock_timeout', (case when ms < 250 then 3000 else least(0.8 * ms, 3000) end)::int::text, false)
+from (select 1000 * extract(epoch from least(nullif(current_setting('log_min_duration_statement'), '-1')::interval,
+	case when current_setting('log_lock_waits')::bool then current_setting('deadlock_timeout')::interval end)) as ms) threshold`
+
+	// The time-out is caught, or the server would log an error each time. The lock is a setting, or
+	// pg_stat_statements would keep an entry for each process.
 	awaitFree = `do $$ begin
 	perform pg_advisory_lock_shared(current_setting('highlander.lock')::bigint);
 	perform pg_advisory_unlock_shared(current_setting('highlander.lock')::bigint);
@@ -183,7 +189,7 @@ func (c *connector) connectToAwait(ctx context.Context) (conn, error) {
 	if conn.(*pgxConn).pooled {
 		err = errors.New("a pooler is between this process and the server")
 	} else {
-		err = conn.exec(ctx, "set application_name = 'highlander'; set statement_timeout = 0; set lock_timeout = '3s'")
+		err = conn.exec(ctx, "set application_name = 'highlander'; set statement_timeout = 0")
 	}
 	if err != nil {
 		conn.close()
@@ -204,6 +210,12 @@ func (s *postgresStore) AwaitDeath(ctx context.Context, process string) error {
 		c = nil
 	}
 	s.awaiting.release(c)
+
+	// The node would ask again after each renewal, and cost the server a login and a logged error.
+	if sqlState(err) == codeInsufficientPrivilege {
+		s.table.log.Info("this node may not prove the death of other processes, so a take-over can take a TTL", "reason", explain(err))
+		<-ctx.Done()
+	}
 	return err
 }
 
@@ -212,13 +224,13 @@ func awaitDeath(ctx context.Context, conn *pgxConn, process string) error {
 	if _, err := ask[string](ctx, conn, "select set_config('highlander.lock', $1, false)", strconv.FormatInt(lifeLock(process), 10)); err != nil {
 		return err
 	}
+	named, err := ask[int](ctx, conn, countConnections, process)
+	if err != nil {
+		return err
+	}
 	var before []int64 // what countEnds said when the process was alive
 	for {
 		ends, err := ask[[]int64](ctx, conn, countEnds)
-		if err != nil {
-			return err
-		}
-		connections, err := ask[int](ctx, conn, countConnections, process)
 		if err != nil {
 			return err
 		}
@@ -229,11 +241,14 @@ func awaitDeath(ctx context.Context, conn *pgxConn, process string) error {
 		if ended {
 			break
 		}
-		if connections == 0 {
+		if named == 0 {
 			return noProofError("its connections do not have its name")
 		}
 		before = ends
-		if err := conn.PgConn().Exec(ctx, awaitFree).Close(); err != nil {
+		if err := conn.exec(ctx, prepareWait); err != nil { // the server's settings may have been reloaded
+			return err
+		}
+		if err := conn.exec(ctx, awaitFree); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"highlander/postgres"
@@ -80,4 +81,45 @@ func TestServerTimesOutAListenerButNotTheLifeConnection(t *testing.T) {
 	if got := strings.Join(timeouts, " "); got != "30000 0" {
 		t.Errorf("the timeouts of the listener and the life connection are %q; the watch has ended with %v", got, err)
 	}
+}
+
+func TestWaitForADeathEndsBeforeTheServerLogsIt(t *testing.T) {
+	t.Parallel()
+	needProof(t)
+	server := sharedServer(t)
+	process := newLiving(t, server.URL()).process
+	for _, test := range []struct{ slowLog, logLockWaits, deadlockTimeout, want string }{
+		{"-1", "off", "1s", "3s"},
+		{"-1", "on", "1s", "800ms"},
+		{"1s", "off", "500ms", "800ms"},
+		{"1min", "on", "2s", "1600ms"},
+		{"250ms", "on", "1s", "200ms"},
+		{"1d", "off", "1s", "3s"},
+		{"100ms", "on", "1s", "3s"},
+		{"0", "off", "1s", "3s"},
+	} {
+		// A function that precedes pg_catalog in the search path tells the time-out of the wait.
+		schema := strings.ReplaceAll(newSchema(), " ", "")
+		adminExec(t, server, "create schema "+schema+"; create function "+schema+`.pg_advisory_lock_shared(bigint) returns void
+			language plpgsql as $$ begin raise 'waits for %', current_setting('lock_timeout'); end $$`)
+		observer := storeOfPool(t, server.AdminURL(), func(c *pgxpool.Config) {
+			c.ConnConfig.RuntimeParams = map[string]string{
+				"search_path": schema + ",pg_catalog", "log_min_duration_statement": test.slowLog,
+				"log_lock_waits": test.logLockWaits, "deadlock_timeout": test.deadlockTimeout,
+			}
+		})
+		wantLine(t, observer.(store.DeathProver).AwaitDeath(t.Context(), process), "waits for "+test.want)
+	}
+}
+
+func TestHandlersOfAPoolHearNothingOfTheCluster(t *testing.T) {
+	t.Parallel()
+	s := storeOfPool(t, sharedServer(t).URL()+"&client_min_messages=debug5", func(c *pgxpool.Config) {
+		c.ConnConfig.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { t.Errorf("OnNotice gets %q", n.Message) }
+		c.ConnConfig.OnPgError = func(_ *pgconn.PgConn, err *pgconn.PgError) bool {
+			t.Errorf("OnPgError gets %q", err)
+			return true
+		}
+	})
+	must(t, s.Swap(t.Context(), store.Record{Key: "id/a", Value: "1"})) // its first statement finds no table
 }
