@@ -29,10 +29,11 @@ const maxCheckDelay = time.Second
 
 const (
 	// A login may have its rights only through SET ROLE. That is known only of this node's own login. With
-	// hundreds of backends, this is three times as fast as pg_stat_activity.
+	// hundreds of backends, this is three times as fast as pg_stat_activity. It avoids session_user, which fails
+	// once the login has been dropped.
 	listWriters = `select array_agg(pg_stat_get_backend_pid(id)) as pids from pg_stat_get_backend_idset() id
 where has_any_column_privilege(case pg_stat_get_backend_userid(id)
-	when (select to_regrole(quote_ident(session_user))) then (select to_regrole(quote_ident(current_user)))
+	when (select usesysid from pg_stat_get_activity(pg_backend_pid())) then (select to_regrole(quote_ident(current_user)))
 	else pg_stat_get_backend_userid(id) end, (select to_regclass($table)), 'update')`
 
 	// Creating or truncating a table writes its row in pg_class.
@@ -56,6 +57,9 @@ type inbox struct {
 
 	changes []change
 	writers map[uint32]time.Time // until when each process ID counts as a writer's
+
+	// hidesWriters is set once the server has refused listWriters. The rows then confirm every change.
+	hidesWriters bool
 
 	// dueAt is zero unless the check of an unknown sender is put off. In a deploy, each new node would cost
 	// every node a query at the same moment. So a resting node waits for a random time, unless the change is its
@@ -98,8 +102,9 @@ func (in *inbox) take(ctx context.Context) (changed []store.Record, err error) {
 	changes := in.changes
 	in.changes, in.dueAt = nil, time.Time{}
 
-	if slices.ContainsFunc(changes, in.isUnproven) {
-		if err := in.listWriters(ctx); err != nil {
+	if !in.hidesWriters && slices.ContainsFunc(changes, in.isUnproven) {
+		err := in.listWriters(ctx)
+		if in.hidesWriters = isRefusal(err); err != nil && !in.hidesWriters {
 			return nil, err
 		}
 	}

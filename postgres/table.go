@@ -22,6 +22,7 @@ type table struct {
 	log       *slog.Logger
 
 	hidesTimeline atomic.Bool   // the server refuses timelineIdentity
+	hidesActivity atomic.Bool   // the server refuses findRestore
 	floor         atomic.Uint64 // see floor.go
 	restore       restoreState
 }
@@ -69,10 +70,10 @@ select pg_notify($channel, pg_current_xact_id()::text);
 	inspectTable = `select pg_is_in_recovery() as standby, coalesce(to_regclass($table)::oid::bigint, 0) as oid,
 	current_setting('server_version') as version, current_setting('server_version_num')::int as number,
 	` + hasTrigger + ` as triggered, ` + hasKey + ` as keyed,
-	case when to_regclass($table) is null then
-		exists (select from pg_stat_activity where datname = current_database() and application_name = 'pg_restore') end as restoring,
 	(select count(*) = 2 from pg_attribute where attrelid = to_regclass($table) and attname in ('key', 'value') and atttypid = 'text'::regtype) as columns,
 	exists (select from pg_proc where oid = to_regprocedure($function) and strpos(translate(prosrc, E'''\\', ''), translate($channel, E'''\\', '')) > 0) as notifies`
+
+	findRestore = `select exists (select from pg_stat_activity where datname = current_database() and application_name = 'pg_restore') as restoring`
 )
 
 // Schema returns the SQL that creates the table, in DefaultSchema if schema is empty. The first
@@ -147,9 +148,9 @@ func queryRow(ctx context.Context, c conn, sql string, row any) error {
 // table cannot be used.
 func (t *table) inspect(ctx context.Context, c conn) (oid int64, err error) {
 	var found struct {
-		Version                                                 string
-		Number, OID                                             int64
-		Standby, Restoring, Columns, Triggered, Notifies, Keyed bool
+		Version                                      string
+		Number, OID                                  int64
+		Standby, Columns, Triggered, Notifies, Keyed bool
 	}
 	sql := t.sql(inspectTable, "$function", quote(t.qualified("tell()")))
 	if err := queryRow(ctx, c, sql, &found); err != nil {
@@ -163,8 +164,7 @@ func (t *table) inspect(ctx context.Context, c conn) (oid int64, err error) {
 	case found.Standby:
 		return 0, errStandby
 	case found.OID == 0:
-		t.restore.noteMissing(found.Restoring)
-		return 0, nil
+		return 0, t.noteMissing(ctx, c)
 	case !found.Columns:
 		return 0, tableErrorf("table %s is not Highlander's, as it lacks the text columns key and value: choose another schema", name)
 	case !found.Triggered, !found.Notifies:
@@ -175,6 +175,20 @@ func (t *table) inspect(ctx context.Context, c conn) (oid int64, err error) {
 	}
 	t.restore.noteExists(err == nil)
 	return found.OID, err
+}
+
+// noteMissing records that there is no table, and looks for pg_restore if the role may see other sessions.
+func (t *table) noteMissing(ctx context.Context, c conn) error {
+	var found struct{ Restoring bool }
+	if !t.hidesActivity.Load() {
+		err := queryRow(ctx, c, findRestore, &found)
+		if err != nil && !isRefusal(err) {
+			return err
+		}
+		t.hidesActivity.Store(err != nil) // the server logs each refusal
+	}
+	t.restore.noteMissing(found.Restoring)
+	return nil
 }
 
 // identify returns the identity of the server, and notes how to ask for it.
