@@ -290,10 +290,17 @@ func (w *Watcher) round(ctx context.Context) {
 	}
 }
 
+// errNoRecords stands for a report that lacks even this node. Such a report has no id that could show a problem.
+var errNoRecords = errors.New("its records are gone, as when the table was dropped, and this node has not stored them again")
+
 func (w *Watcher) inspect(ctx context.Context) (highlander.Report, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, inspectTimeout, fmt.Errorf("no answer within %v", inspectTimeout))
 	defer cancel()
-	return w.cluster.Inspect(ctx)
+	report, err := w.cluster.Inspect(ctx)
+	if err == nil && len(report.Members) == 0 && len(report.IDs) == 0 {
+		err = errNoRecords
+	}
+	return report, err
 }
 
 // checkpointer returns the reporter lease as a Checkpointer, and whether this node still holds the lease.

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -374,5 +375,46 @@ func TestRecordIsSavedOnASlowServer(t *testing.T) {
 		if w.round(t.Context()); w.saved == nil {
 			t.Error("the record is not saved, so --notify would not run")
 		}
+	})
+}
+
+// droppable is a store that refuses writes while its table is dropped.
+type droppable struct {
+	store.Store
+	isDropped atomic.Bool
+}
+
+func (d *droppable) Swap(ctx context.Context, records ...store.Record) error {
+	if d.isDropped.Load() {
+		return errors.New("the table is missing")
+	}
+	return d.Store.Swap(ctx, records...)
+}
+
+// The nodes leave a dropped table to a restore, and meanwhile read it as empty.
+func TestMissingRecordsAreReportedAsAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := storetest.NewServer()
+		table := &droppable{Store: server.Open()}
+		c, err := store.New(table, store.Options{Logger: suite.Logger(), Clock: func() time.Duration { return time.Duration(time.Now().UnixNano()) }})
+		suite.Must(t, err)
+		defer func() { suite.Must(t, c.Close()) }()
+
+		var running sync.WaitGroup
+		var sent []Message
+		ctx, stop := context.WithCancel(t.Context())
+		w := NewWatcher(c, Program{IDs: []string{"mailer"}}, Receivers{Send: func(m Message) { sent = append(sent, m) }})
+		running.Go(func() { w.Run(ctx) })
+		time.Sleep(time.Minute)
+
+		table.isDropped.Store(true)
+		server.Edit(func(values map[string]string) { clear(values) })
+		time.Sleep(time.Minute)
+		table.isDropped.Store(false)
+		time.Sleep(time.Minute)
+		stop()
+		running.Wait()
+
+		expectTexts(t, sent, "mailer: cluster does not answer", "mailer: cluster answers again")
 	})
 }
