@@ -13,7 +13,7 @@ const clustersHelp = `Give every host the same URL, in --cluster or HIGHLANDER_C
 highlander.Open. Name a server that you have; the first node creates what it needs:
 
   postgres://app@db/app?password-file=/etc/highlander/db.password
-  mysql://app@db/app?password-file=/etc/highlander/db.password
+  mysql://app@db/highlander?password-file=/etc/highlander/db.password
   redis://redis
   etcd://etcd-1,etcd-2,etcd-3
   nats://nats-1,nats-2,nats-3?replicas=3
