@@ -211,7 +211,8 @@ type config struct {
 }
 
 // parse has pgx parse the connection string, with another host unless that is empty.
-func (d *dsn) parse(host string) (*config, error) {
+func (d *dsn) parse(host string) (_ *config, err error) {
+	defer recoverFIPS(&err, "use an sslkey that is not encrypted")
 	files, err := d.prepareFiles()
 	defer files.removeCopies()
 	if err != nil {

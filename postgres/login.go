@@ -53,6 +53,14 @@ func (c *connector) login(ctx context.Context, config *pgx.ConnConfig, progress 
 	reportProgress(config, progress)
 	config.OnNotification = conn.receive
 
+	var socket net.Conn
+	defer func() {
+		if err != nil && socket != nil {
+			_ = socket.Close() // pgx leaves it open in a panic
+		}
+	}()
+	defer recoverFIPS(&err, "set the user's password again with password_encryption = scram-sha-256")
+
 	// pgx dials again to cancel a statement whose context has ended, which conn.exec must not do. It
 	// uses a context of its own for that.
 	dial := config.DialFunc
@@ -62,7 +70,11 @@ func (c *connector) login(ctx context.Context, config *pgx.ConnConfig, progress 
 		}
 		ctx, cancel := context.WithTimeout(ctx, redial.Limit)
 		defer cancel()
-		return dial(ctx, network, addr)
+		dialed, err := dial(ctx, network, addr)
+		if err == nil {
+			socket = dialed
+		}
+		return dialed, err
 	}
 	if conn.Conn, err = pgx.ConnectConfig(context.WithValue(ctx, connecting{}, true), config); err != nil {
 		return nil, err
