@@ -2,6 +2,7 @@ package mysql
 
 import (
 	"context"
+	"crypto/fips140"
 	"errors"
 	"fmt"
 	"net/url"
@@ -93,6 +94,9 @@ func parseConfig(urlOrDSN string) (config, error) {
 	c.driver.Net, c.driver.Addr = a.network, a.addr
 	if socket != "" {
 		c.driver.Net, c.driver.Addr = "unix", socket
+	}
+	if hasPassword := c.driver.Passwd != "" || c.passwordFile != ""; hasPassword && fips140.Enforced() {
+		c.driver.AllowNativePasswords = false // its SHA-1 would panic
 	}
 	if err := c.tls.apply(c.driver); err != nil {
 		return config{}, err

@@ -1,9 +1,11 @@
 package mysql
 
 import (
+	"crypto/fips140"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/go-sql-driver/mysql"
 
@@ -84,6 +86,8 @@ func (s *source) remedy(err error) string {
 	_, isUntrusted := errors.AsType[x509.UnknownAuthorityError](err)
 	_, isOtherHost := errors.AsType[x509.HostnameError](err)
 	switch {
+	case isForbiddenByFIPS(err):
+		return "in FIPS 140-only mode, use caching_sha2_password with TLS, or a client certificate and no password"
 	case isOtherHost:
 		return "use a host name that the certificate has, or ssl-mode=VERIFY_CA with ca-file="
 	case isUntrusted:
@@ -117,4 +121,10 @@ func (s *source) remedy(err error) string {
 		return "add tls=true or ca-file= to the URL or DSN"
 	}
 	return ""
+}
+
+// isForbiddenByFIPS reports whether a login needs SHA-1 in FIPS 140-only mode: for mysql_native_password, or to
+// encrypt a password without TLS.
+func isForbiddenByFIPS(err error) bool {
+	return fips140.Enforced() && (errors.Is(err, mysql.ErrNativePassword) || strings.Contains(fmt.Sprint(err), "FIPS 140-only"))
 }

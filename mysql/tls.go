@@ -120,7 +120,8 @@ func (c *connector) Connect(ctx context.Context) (_ driver.Conn, err error) {
 	}
 
 	conn, err := current.Connect(ctx)
-	if err != nil && reachedTLS.Load() && ctx.Err() == nil && errorNumber(err) == 0 {
+	isUnexplained := err != nil && errorNumber(err) == 0 && !isForbiddenByFIPS(err)
+	if isUnexplained && reachedTLS.Load() && ctx.Err() == nil {
 		return nil, fmt.Errorf("%w (%s)", errHandshake, err.Error()) // not wrapped: database/sql would retry ErrBadConn at once
 	}
 	return conn, err
