@@ -92,6 +92,7 @@ func (p *plan) runOnce(ctx context.Context, call cronline.Attempt, report func(a
 		ctx, cancel = context.WithTimeoutCause(ctx, p.Timeout, ErrTimeout)
 		defer cancel()
 	}
+	ctx = context.WithValue(ctx, hooks.RunKey{}, hooks.Run{Context: ctx, Drain: p.Drain})
 
 	started, detached := time.Now(), false
 	end := func(err error, background Background) {
