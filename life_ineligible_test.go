@@ -222,3 +222,24 @@ func TestNodeThatStandsAsidePublishesNoFailedCheck(t *testing.T) {
 		}
 	})
 }
+
+func TestIDThatWasNeverHeldHasAFirstEntryButNoLastHolder(t *testing.T) {
+	onBothClusters(t, func(t *testing.T, open nodeOpener) {
+		f := fleet{t, open}
+		f.start("a", missingVolume())
+		report := f.inspect()
+		want := []highlander.LeaseEnd{{Node: report.Members[0].Node, Reason: highlander.ReasonIneligible}}
+		if got := report.IDs[0].History; !slices.Equal(got, want) {
+			t.Errorf("the history is %+v, want %+v", got, want)
+		}
+		p, _ := problems.Assess(report, time.Now()).ProblemOf("x")
+		if news := problems.NewsOf(report.IDs); strings.Contains(p.Text(), "last on") || !p.Since.IsZero() || len(news) > 0 {
+			t.Errorf("status shows %q and %+v", p.Text(), news)
+		}
+
+		f.start("b", new(volume))
+		if got := f.inspect().IDs[0].History; len(got) > 0 {
+			t.Errorf("the first holder has the history %+v", got)
+		}
+	})
+}

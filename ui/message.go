@@ -87,6 +87,7 @@ func (s sighting) isListed() bool { return s.status.ID != "" }
 func sightingsOf(v View) map[string]sighting {
 	sightings := make(map[string]sighting, len(v.IDs))
 	for _, status := range v.IDs {
+		status.History = problems.LeaseEnds(status)
 		sightings[status.ID] = sighting{status: status}
 	}
 	for _, holder := range v.Holders {

@@ -77,3 +77,12 @@ func TestRowOfACrontabSaysWhetherItIsPaused(t *testing.T) {
 		t.Errorf("the rows have %+v, %+v and %+v", paused, running, worker)
 	}
 }
+
+func TestIDThatWasNeverHeldShowsNoLease(t *testing.T) {
+	m, now := &message{}, time.Now()
+	placeholder := []highlander.LeaseEnd{{Node: "a", Reason: highlander.ReasonIneligible}}
+	m.take(now, View{IDs: []highlander.IDStatus{{ID: "x", State: highlander.IDVacant, History: placeholder}}})
+	if r := m.IDs[0]; len(r.History) > 0 || len(m.News) > 0 || !r.Gaps[0].From.Equal(now) {
+		t.Errorf("the row is %+v, and the news is %+v", r, m.News)
+	}
+}

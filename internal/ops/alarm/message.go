@@ -171,7 +171,7 @@ func (a *alert) ending(last highlander.IDStatus, all []highlander.IDStatus) stri
 
 // lastNode returns the holder of an id, or its last holder, or "".
 func lastNode(id highlander.IDStatus) string {
-	if len(id.History) == 0 {
+	if len(problems.LeaseEnds(id)) == 0 {
 		return id.Holder.Node
 	}
 	return cmp.Or(id.Holder.Node, id.History[0].Node)

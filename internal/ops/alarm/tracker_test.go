@@ -268,7 +268,7 @@ func TestUnreadableCheckpointKeepsTheOwnAlerts(t *testing.T) {
 func TestSurvivorReportsOnlyForALastHolderThatIsGone(t *testing.T) {
 	b := newBench(t, "mailer")
 	b.resign()
-	b.ids["mailer"] = highlander.IDStatus{ID: "mailer", History: []highlander.LeaseEnd{{Node: "a#1"}}}
+	b.ids["mailer"] = highlander.IDStatus{ID: "mailer", History: []highlander.LeaseEnd{{Time: b.now, Node: "a#1"}}}
 	b.members = []highlander.Member{{Node: b.self}}
 	b.observeLease("c#1")
 	b.expect(time.Minute)
@@ -353,4 +353,11 @@ func TestRunThatAnOperatorHasStoppedIsNotReported(t *testing.T) {
 		t.Fatalf("the problem is %v", p)
 	}
 	b.expect(time.Minute)
+}
+
+func TestIneligibleNodeIsNotTheLastHolder(t *testing.T) {
+	id := highlander.IDStatus{History: []highlander.LeaseEnd{{Node: "a#1", Reason: highlander.ReasonIneligible}}}
+	if node := lastNode(id); node != "" {
+		t.Errorf("an id that was never held has the last holder %q", node)
+	}
 }

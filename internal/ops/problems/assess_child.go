@@ -98,7 +98,7 @@ func withError(p Problem, f *highlander.Failure) Problem {
 
 func noHolderProblem(id highlander.IDStatus) Problem {
 	p := Problem{Kind: NoHolder}
-	if len(id.History) == 0 {
+	if len(LeaseEnds(id)) == 0 {
 		return p
 	}
 

@@ -42,11 +42,19 @@ type Details struct {
 	job jobEvent // set for an event of a job; for a failed run, From is its node and Cause its error
 }
 
+// LeaseEnds returns the history of an id, without the placeholder of an id that was never held.
+func LeaseEnds(id highlander.IDStatus) []highlander.LeaseEnd {
+	if len(id.History) == 1 && id.History[0].Time.IsZero() {
+		return nil
+	}
+	return id.History
+}
+
 // Changes returns the changes of holder in the history of an id, the oldest first. It skips the history entries
 // in known, which the caller has already processed.
 func Changes(id highlander.IDStatus, known []highlander.LeaseEnd) []Change {
 	var changes []Change
-	for i, end := range slices.Backward(id.History) {
+	for i, end := range slices.Backward(LeaseEnds(id)) {
 		if slices.ContainsFunc(known, func(k highlander.LeaseEnd) bool { return k.Node == end.Node && k.Time.Equal(end.Time) }) {
 			continue
 		}

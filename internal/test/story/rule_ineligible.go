@@ -29,7 +29,7 @@ func (c ineligibleRule) check() {
 }
 
 func (c ineligibleRule) checkHistory(child Child, s status) {
-	for _, end := range s.History {
+	for _, end := range problems.LeaseEnds(s.IDStatus) {
 		if slices.ContainsFunc(c.Processes, func(p *Process) bool { return p.Node == end.Node && !child.isEligible(p.Replica) }) {
 			c.failf(child.ID, end.Time.Sub(epoch), "%s is ineligible, but has taken the lease", shortName(end.Node))
 		}

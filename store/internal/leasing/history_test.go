@@ -1,6 +1,7 @@
 package leasing
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -169,7 +170,7 @@ func TestDeathIsDatedByItsHostAndNotByTheWrite(t *testing.T) {
 	}
 }
 
-func TestIDThatWasNeverHeldHasNoHistory(t *testing.T) {
+func TestIDThatWasNeverHeldHasOnlyAPlaceholder(t *testing.T) {
 	s := newScript(t)
 	a := s.start("a")
 	a.loses = func(r Record) bool { return r.id.Holder != "" } // it creates the record, but cannot take the id
@@ -177,7 +178,7 @@ func TestIDThatWasNeverHeldHasNoHistory(t *testing.T) {
 	s.advance(2 * firstLeaseTime)
 	s.expect("")
 
-	if ids := s.inspect().IDs; len(ids) != 1 || ids[0].State != highlander.IDVacant || len(ids[0].History) > 0 {
+	if ids := s.inspect().IDs; len(ids) != 1 || ids[0].State != highlander.IDVacant || !slices.Equal(ids[0].History, []highlander.LeaseEnd{{}}) {
 		t.Errorf("the ids are %+v", ids)
 	}
 }
