@@ -122,3 +122,70 @@ func TestConfirmedReleaseLeavesNoDeadline(t *testing.T) {
 		}
 	})
 }
+
+// beginFirstWrite returns a node that has read the records, and has begun to write its session.
+func (b *bubble) beginFirstWrite(s store.Store) *store.Cluster {
+	node := b.nodeWith("a", s)
+	go func() { _, _ = node.Acquire(b.Context(), "id", highlander.AcquireOptions{}) }()
+	time.Sleep(time.Millisecond)
+	return node
+}
+
+// lateStore stores each write after a delay, even if its caller has given up.
+type lateStore struct {
+	store.Store
+	delay time.Duration
+}
+
+func (s lateStore) Swap(ctx context.Context, records ...store.Record) error {
+	time.Sleep(s.delay)
+	return s.Store.Swap(context.WithoutCancel(ctx), records...)
+}
+
+func TestCloseDuringTheFirstWriteLeavesNoMember(t *testing.T) {
+	for _, c := range []struct{ delay, closeAfter time.Duration }{
+		{10 * time.Millisecond, 0},
+		{1400 * time.Millisecond, 0},
+		{2000 * time.Millisecond, 1900 * time.Millisecond},
+	} {
+		inBubble(t, func(b *bubble) {
+			node := b.beginFirstWrite(lateStore{b.server.Open(), c.delay})
+			time.Sleep(c.closeAfter)
+			if err := node.Close(); err != nil {
+				b.Error(err)
+			}
+			if members, err := b.node("observer").Members(b.Context()); err != nil || len(members) > 0 {
+				b.Errorf("with writes of %v, the members are %+v, %v", c.delay, members, err)
+			}
+		})
+	}
+}
+
+func TestCloseDoesNotWaitForAServerThatHasFailedBeforeTheFirstWrite(t *testing.T) {
+	for name, start := range map[string]func(*bubble, *meteredStore) *store.Cluster{
+		"it is silent": func(b *bubble, s *meteredStore) *store.Cluster {
+			b.Cleanup(b.server.Hang())
+			return b.beginFirstWrite(s)
+		},
+		"it refuses writes": func(b *bubble, s *meteredStore) *store.Cluster {
+			s.setFault(after(0, errLocked))
+			return b.beginFirstWrite(s)
+		},
+		"it goes down during the write": func(b *bubble, s *meteredStore) *store.Cluster {
+			s.setFault(after(time.Hour, nil))
+			defer b.server.Refuse(errDialTimeout)
+			return b.beginFirstWrite(s)
+		},
+	} {
+		for _, closeAfter := range []time.Duration{0, 5 * time.Second, time.Minute} {
+			inBubble(t, func(b *bubble) {
+				node := start(b, &meteredStore{Store: b.server.Open()})
+				time.Sleep(closeAfter)
+				began := time.Now()
+				if err := node.Close(); err != nil || time.Since(began) > 0 {
+					b.Errorf("%s: at %v, Close returns %v after %v", name, closeAfter, err, time.Since(began))
+				}
+			})
+		}
+	}
+}

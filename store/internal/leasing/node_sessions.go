@@ -136,6 +136,7 @@ func (n *Node) rollCallAnswer() uint64 {
 // HandleWriteError tells the node that a write has failed. If the node holds leases and a renewal is
 // unconfirmed, it retries that renewal sooner than usual, before the leases run out.
 func (n *Node) HandleWriteError() {
+	n.own.noteFailure()
 	n.recovery.noteFailure(n.now)
 	if n.IsHolding() {
 		n.own.retryBy(n.now.Add(QuickRetry(n.config.TTL)))
@@ -147,8 +148,9 @@ func (n *Node) HandleWriteError() {
 func (n *Node) endOwnSession() Instant {
 	// A missing record is not enough reason to skip the write. The server may have lost the record, while
 	// other nodes remember the session and wait for it in a roll call. But if no renewal was ever confirmed
-	// either, other nodes are unlikely to have seen the session.
-	isUnknown := n.own.current.revision == "" && n.recovery.confirmedAt == 0
+	// either, other nodes are unlikely to have seen the session, unless its first write is still under way.
+	// A write that has failed may be stored too, but waiting for it would delay each Close during an outage.
+	isUnknown := n.own.current.revision == "" && n.recovery.confirmedAt == 0 && !n.own.isJoining
 	if n.own.current.Ended || isUnknown {
 		n.ready.Closed = true
 		return Never

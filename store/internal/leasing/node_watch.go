@@ -52,6 +52,7 @@ func (n *Node) HandleChanges(changes Changes) {
 
 // HandleWatchError tells the node that the watch has failed.
 func (n *Node) HandleWatchError() {
+	n.own.noteFailure()
 	n.recovery.noteFailure(n.now)
 	if n.IsResting() {
 		// The whole crowd is probably about to reconnect, which will make the server slow. So give the next

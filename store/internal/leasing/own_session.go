@@ -28,6 +28,10 @@ type ownSession struct {
 
 	createBeat uint64 // sessionValue.Beat of the last write that was to create the session's record
 	mayUpdate  bool   // the server has stored a write that needs the rights of a renewal, in any session
+
+	// isJoining is true from this node's first write of a session until a request fails. Meanwhile the server
+	// is expected to store that write, even if the watch has not reported it yet.
+	isJoining bool
 }
 
 // nextKey returns the key for the next session.
@@ -87,9 +91,12 @@ func (o *ownSession) nextRenewal(clock clock, w *watch, interval time.Duration) 
 func (o *ownSession) noteSent(renewal sessionValue) {
 	o.beat, o.sentHint = renewal.Beat, renewal.Hint
 	if o.current.revision == "" {
+		o.isJoining = o.isJoining || o.createBeat == 0
 		o.createBeat = renewal.Beat
 	}
 }
+
+func (o *ownSession) noteFailure() { o.isJoining = false }
 
 // noteStored is called when the watch reports the record of the current session.
 func (o *ownSession) noteStored() {
