@@ -47,12 +47,12 @@ func TestLoginThatFIPSModeForbidsIsClosed(t *testing.T) {
 		debug.SetGCPercent(-1) // a finalizer would close the socket too
 		server, err := net.Listen("tcp", "127.0.0.1:0")
 		must(t, err)
-		defer server.Close()
+		defer func() { _ = server.Close() }()
 		closed := make(chan error, 1)
 		go func() {
 			conn, err := server.Accept()
 			if err == nil {
-				defer conn.Close()
+				defer func() { _ = conn.Close() }()
 				_ = conn.SetDeadline(time.Now().Add(patience))
 				request, _ := (&pgproto3.AuthenticationMD5Password{}).Encode(nil)
 				_, _ = conn.Write(request)
