@@ -30,19 +30,26 @@ type location struct {
 	login     credentials // that it has accepted
 }
 
-// dialHost returns a client for questions to a host. It is closed by hangUp, and when ctx is done,
-// which interrupts a request. Its timeouts are doubled for each earlier timeout, up to twice.
+// dialHost returns a client for questions to a host. It is closed by hangUp. The end of ctx
+// interrupts a request. Its timeouts are doubled for each earlier timeout, up to twice.
 func (l *locator) dialHost(ctx context.Context, host string, login credentials, timeouts int) (client *redis.Client, hangUp func()) {
 	o := l.options(host, login)
 	o.DB, o.MinIdleConns = 0, 0 // a Sentinel has no databases
 	for _, limit := range []*time.Duration{&o.DialTimeout, &o.ReadTimeout} {
 		*limit = max(*limit, *limit<<min(timeouts, 2)) // negative values have special meanings
 	}
+	ctx, stop := context.WithCancel(ctx)
+	o.Dialer = func(dialing context.Context, network, addr string) (net.Conn, error) {
+		conn, err := l.dial(dialing, network, addr)
+		if err == nil { // closing the client during a request would make go-redis log a line
+			context.AfterFunc(ctx, func() { _ = conn.Close() })
+		}
+		return conn, err
+	}
 	client = newClient(o)
-	stop := context.AfterFunc(ctx, func() { _ = client.Close() })
 	return client, func() {
-		stop()
 		_ = client.Close()
+		stop()
 	}
 }
 

@@ -11,3 +11,10 @@ func SetAnswerGrace(t *testing.T, d time.Duration) {
 	answerGrace = d
 	t.Cleanup(func() { answerGrace = before })
 }
+
+// SetDrainTime changes drainTime until the end of a test, which must not be parallel.
+func SetDrainTime(t *testing.T, d time.Duration) {
+	before := drainTime
+	drainTime = d
+	t.Cleanup(func() { drainTime = before })
+}

@@ -215,4 +215,7 @@ func (l *locator) pollSentinel(ctx context.Context, vote location) {
 	}
 }
 
-func (l *locator) close() { l.release(l.primary.Swap(nil)) }
+func (l *locator) close() {
+	l.primary.Load().drain()
+	l.release(l.primary.Swap(nil))
+}

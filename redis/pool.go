@@ -22,10 +22,14 @@ const (
 	maxRequests = 2
 )
 
+// drainTime limits how long Close waits for unanswered requests. Tests change it.
+var drainTime = 250 * time.Millisecond
+
 // pool is a client for the primary.
 type pool struct {
 	redis.UniversalClient
 	timeout   time.Duration // after which the server counts as silent
+	pending   atomic.Int64  // counts the requests that have not ended, even if their callers have returned
 	answers   atomic.Int64  // counts the requests that have succeeded
 	silent    atomic.Bool   // the server has not answered in time since the last of them
 	isMixed   atomic.Bool   // it has reached two servers, so any of its connections may lead to a former primary
@@ -62,7 +66,12 @@ func (p *pool) isProgramClient() bool { return p.addr == "" }
 
 // request is call for a request that needs a connection of the pool.
 func (p *pool) request(ctx context.Context, do func(context.Context) error) error {
+	p.pending.Add(1)
 	return call(ctx, func() error {
+		defer p.pending.Add(-1)
+		if ctx.Err() != nil { // drain may have returned already
+			return context.Cause(ctx)
+		}
 		sending := ctx
 		if p.turns != nil {
 			select {
@@ -80,6 +89,14 @@ func (p *pool) request(ctx context.Context, do func(context.Context) error) erro
 		}
 		return err
 	})
+}
+
+// drain waits briefly for the pending requests, because go-redis logs a line if its client is closed during one.
+// The last write of a node is often pending: the subscription can report it before the reply arrives.
+func (p *pool) drain() {
+	for end := time.Now().Add(drainTime); p != nil && p.pending.Load() > 0 && time.Now().Before(end); {
+		time.Sleep(time.Millisecond)
+	}
 }
 
 // ping sends a request that takes no further right.

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	client "github.com/redis/go-redis/v9"
-	"github.com/redis/go-redis/v9/logging"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"highlander/internal/test/endpoint"
@@ -20,7 +19,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	logging.Disable()
+	client.SetLogger(&closedInUse)
 	endpoint.UseResolver()
 	suite.Parallel(4)
 	os.Exit(m.Run())

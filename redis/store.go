@@ -229,4 +229,5 @@ func (p programClient) usesSentinel() bool {
 	return ok && single.Options().Addr == "FailoverClient"
 }
 
-func (programClient) close() {}
+// close drains the client, which the program may close next.
+func (p programClient) close() { p.client.drain() }
