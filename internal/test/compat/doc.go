@@ -6,7 +6,7 @@
 //   - The quick check covers stored records and names, in memory.
 //   - CI also compares the API with the latest release, and runs the programs of that
 //     release beside those of this checkout.
-//   - The soak check does both with every release.
+//   - The soak check does both with every release, and runs the tests of the latest on this checkout.
 //
 // A release is built from the git history, and the build is kept in the user's cache directory.
 package compat

@@ -1,0 +1,131 @@
+//go:build unix
+
+package compat
+
+import (
+	"encoding/json"
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"highlander/internal/test/suite"
+)
+
+var testsOf = flag.String("tests-of", published[len(published)-1].name, "the release whose tests run on this checkout")
+
+// correction is a test of a release that expects what a later release has corrected.
+type correction struct {
+	test         string // the directory and the name, such as "store/TestName"
+	announcement string // a phrase of the changelog
+}
+
+var corrections = map[*release][]correction{
+	v07: {
+		{"TestIneligibleNodeKeepsTheErrorOfANodeThatBacksOff", "An ineligible node takes no lease"},
+		{"TestStatusGivesTheErrorOfTheCheckWhenNoNodeIsEligible", "An ineligible node takes no lease"},
+		{"store/TestReportTellsARefusingServerFromDeadNodes", "slow, full, locked or unreachable"},
+	},
+}
+
+// The API check compares only declarations, and a change of behaviour usually changes its tests too. So the
+// examples and external tests of a release stand in for the programs that were written against it.
+func TestTestsOfTheLastReleasePass(t *testing.T) {
+	suite.NeedSoak(t)
+	i := slices.IndexFunc(published, func(r *release) bool { return r.name == *testsOf })
+	if i < 0 {
+		t.Fatalf("-tests-of is %q, which is not a published release", *testsOf)
+	}
+	old := published[i]
+	_, err := output(checkout, "git", "cat-file", "-e", old.commit)
+	suite.Need(t, "history", err)
+
+	corrected, today := correctedTests(t, old), externalTests(t, checkout)
+	for dir, files := range externalTests(t, old.source(t)) {
+		t.Run(dir, func(t *testing.T) {
+			names := slices.DeleteFunc(testNames(t, files), func(name string) bool { return corrected[filepath.Join(dir, name)] })
+			cmd := exec.Command("go", "test", "-tags=ci", "-count=1", "-vet=off", "-overlay", writeOverlay(t, dir, today[dir], files),
+				"-run", "^("+strings.Join(names, "|")+")$", "./"+dir)
+			cmd.Dir = checkout
+			if out, err := cmd.CombinedOutput(); err != nil {
+				t.Errorf("the tests of %s fail on this checkout: %v\n%s", old.name, err, out)
+			}
+			t.Log(len(names), "tests and examples")
+		})
+	}
+}
+
+// correctedTests returns the tests of a release that need not pass. It fails if the changelog does not say why.
+func correctedTests(t *testing.T, old *release) map[string]bool {
+	t.Helper()
+	changelog, err := os.ReadFile(filepath.Join(checkout, "CHANGELOG.md"))
+	must(t, err)
+	since, _, _ := strings.Cut(string(changelog), "\n## "+old.name+" ")
+
+	tests := map[string]bool{}
+	for _, c := range corrections[old] {
+		if c.announcement == "" || !strings.Contains(since, c.announcement) {
+			t.Errorf("%s is skipped, but the changelog since %s does not say %q", c.test, old.name, c.announcement)
+		}
+		tests[c.test] = true
+	}
+	return tests
+}
+
+// externalTests returns the absolute paths of the external test files of the root module's public packages, by
+// relative directory.
+func externalTests(t *testing.T, workspace string) map[string][]string {
+	t.Helper()
+	root, err := filepath.Abs(workspace)
+	must(t, err)
+	list, err := output(root, "go", "list", "-tags=ci", "-find", "-f",
+		`{{range .XTestGoFiles}}.{{slice $.ImportPath (len $.Module.Path)}}/{{.}} {{end}}`, "./...")
+	must(t, err)
+
+	files := map[string][]string{}
+	for file := range strings.FieldsSeq(list) {
+		if dir := filepath.Dir(file); !strings.Contains(file, "/internal/") {
+			files[dir] = append(files[dir], filepath.Join(root, file))
+		}
+	}
+	if len(files) == 0 {
+		t.Fatal("no external tests in", workspace)
+	}
+	return files
+}
+
+var testDeclaration = regexp.MustCompile(`(?m)^func ((?:Test|Example|Fuzz)\w*)\(`)
+
+func testNames(t *testing.T, files []string) (names []string) {
+	t.Helper()
+	for _, file := range files {
+		source, err := os.ReadFile(file)
+		must(t, err)
+		for _, match := range testDeclaration.FindAllSubmatch(source, -1) {
+			names = append(names, string(match[1]))
+		}
+	}
+	return names
+}
+
+// writeOverlay returns a file for "go test -overlay" that replaces test files in a directory of this checkout. The
+// package's internal test files stay, because export_test.go must match the code.
+func writeOverlay(t *testing.T, dir string, removed, added []string) string {
+	t.Helper()
+	replace := map[string]string{}
+	for _, file := range removed {
+		replace[file] = ""
+	}
+	for _, file := range added {
+		replace[filepath.Join(dir, "released_"+filepath.Base(file))] = file
+	}
+	text, err := json.Marshal(map[string]any{"Replace": replace})
+	must(t, err)
+	path := filepath.Join(t.TempDir(), "overlay.json")
+	must(t, os.WriteFile(path, text, 0o600))
+	return path
+}
