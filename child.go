@@ -213,7 +213,7 @@ func (r *childRun) serve(service Service) {
 		}
 		r.returnedAt = time.Now()
 	}()
-	r.err = safeerr.Of(service.Serve(r.ctx))
+	r.err = safeerr.Of(hooks.CallChild(func() error { return service.Serve(r.ctx) }))
 }
 
 // stop tells the child to stop and reports whether this was the first time. The

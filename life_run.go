@@ -67,7 +67,6 @@ func (l *life) startChild() {
 		overruns:    &overruns{},
 		report:      func(treeReport) {},
 		isWithin:    l.above.isWithin,
-		shutdown:    func() time.Duration { return min(l.shutdown(), l.above.shutdown()) },
 		draining:    context.Background(),
 	}
 	l.tree = treeLink{overruns: below.overruns}

@@ -157,15 +157,11 @@ func (s *Supervisor) Add(child Service) error {
 // ctx ends first, the error matches ctx.Err(), and the child is still removed. Remove fails if s
 // has no such child, or if the strategy is not [OneForOne].
 //
-// A child or a job's run may remove itself, or a child above it. How long Remove waits then depends
-// on ctx:
-//
-//   - With the caller's own context, Remove returns at once.
-//   - With a context made from that, as by [context.WithoutCancel], Remove waits, so a goroutine can
-//     add the child again. But Remove returns nil early if ctx ends, or if the caller is still
-//     running after half of its time to stop, or 30 seconds. It does not delay a caller that was
-//     already told to stop, or that loses its lease.
-//   - With any other context, Remove waits as usual, so call it in a goroutine and do not wait for it.
+// A child or a job's run may remove itself, or a child above it, with its own context or a context
+// derived from that. Remove then returns nil at once. To add the child again, call Remove in a new
+// goroutine with [context.WithoutCancel]. That call waits, but returns nil when the child's time to stop
+// is up. With an unrelated context, Remove cannot recognize its caller and waits without that limit, so
+// the child must not wait for the call.
 //
 // A removed singleton or job moves to a replica that has not removed it. If its id has no holder
 // five seconds later, the cluster forgets the id: see [Inspector.Forget]. A job that is added again
@@ -184,7 +180,6 @@ func (s *Supervisor) remove(ctx context.Context, name string) error {
 		return err
 	}
 	caller, isChild := ctx.Value(scopeKey{}).(*scope)
-	wasStopping := isChild && errors.Is(context.Cause(caller.run.ctx), ErrShutdown)
 	m := s.children.remove(name)
 	if m == nil {
 		return errors.New("the supervisor has no child of that name")
@@ -200,9 +195,7 @@ func (s *Supervisor) remove(ctx context.Context, name string) error {
 		}
 	})
 	if isChild && caller.isWithin(func(other *member) bool { return other == m }) {
-		if !wasStopping || caller.run.hasReturned() { // otherwise its time to stop may be nearly up
-			caller.awaitOwnRemoval(ctx, m)
-		}
+		caller.awaitOwnRemoval(ctx, m)
 		return nil
 	}
 

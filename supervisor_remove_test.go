@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -50,21 +51,30 @@ func withTimeout(ctx context.Context, t *testing.T, timeout time.Duration) conte
 	return ctx
 }
 
+// shapes all give the work at least DefaultShutdown.
+var shapes = map[string]shape{
+	"child": asChild(0), "singleton": asSingleton(0), "unlimited": asSingleton(math.MaxInt64), "tree": asTree(0, asSingleton(0)),
+	"job": asJob(cron.Job{}), "job without a drain": asJob(cron.Job{Drain: -1}), "job that times out": asJob(cron.Job{Timeout: time.Second}),
+}
+
+// detachers make a context that outlasts its parent.
+var detachers = map[string]func(context.Context, *testing.T) context.Context{
+	"WithoutCancel": func(ctx context.Context, _ *testing.T) context.Context { return context.WithoutCancel(ctx) },
+	"WithTimeout": func(ctx context.Context, t *testing.T) context.Context {
+		return withTimeout(context.WithoutCancel(ctx), t, time.Minute)
+	},
+}
+
 func TestChildThatRemovesItselfInAGoroutineCanBeAddedAgain(t *testing.T) {
-	for name, wrap := range map[string]shape{
-		"child": asChild(0), "singleton": asSingleton(0), "job": asJob(cron.Job{}), "tree": asTree(0, asSingleton(0)),
-		"unlimited": asSingleton(math.MaxInt64),
-	} {
-		for _, timeout := range []time.Duration{0, time.Minute} {
-			t.Run(name+"/"+timeout.String(), func(t *testing.T) {
+	for name, wrap := range shapes {
+		for how, detach := range detachers {
+			t.Run(name+"/"+how, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					node, s, added := highlandertest.New().Node("a"), oneForOne(), make(chan error)
-					suite.Must(t, s.Add(wrap(node, func(ctx context.Context) error {
-						if ctx = context.WithoutCancel(ctx); timeout > 0 {
-							ctx = withTimeout(ctx, t, timeout)
-						}
-						go func() { added <- errors.Join(s.Remove(ctx, "x"), s.Add(stopsIn(newTimeline(), "x", 0))) }()
+					s, added := oneForOne(), make(chan error)
+					suite.Must(t, s.Add(wrap(highlandertest.New().Node("a"), func(ctx context.Context) error {
 						time.Sleep(2 * time.Second)
+						go func() { added <- errors.Join(s.Remove(detach(ctx, t), "x"), s.Add(stopsIn(newTimeline(), "x", 0))) }()
+						time.Sleep(highlander.DefaultShutdown * 9 / 10)
 						return nil
 					})))
 					keepServing(t, s)
@@ -75,85 +85,82 @@ func TestChildThatRemovesItselfInAGoroutineCanBeAddedAgain(t *testing.T) {
 	}
 }
 
-func TestChildThatWaitsForItsOwnRemovalKeepsHalfOfItsTime(t *testing.T) {
-	for name, c := range map[string]struct {
-		wrap          shape
-		isAttached    bool
-		timeout, want time.Duration
-	}{
-		"child":                  {wrap: asChild(0), want: 2500 * time.Millisecond},
-		"singleton":              {wrap: asSingleton(2 * time.Second), want: time.Second},
-		"unlimited":              {wrap: asSingleton(math.MaxInt64), want: 30 * time.Second},
-		"quick child in a tree":  {wrap: asTree(time.Hour, asChild(2*time.Second)), want: time.Second},
-		"child in a quick tree":  {wrap: asTree(6*time.Second, asSingleton(time.Hour)), want: 3 * time.Second},
-		"job":                    {wrap: asJob(cron.Job{}), want: 2500 * time.Millisecond},
-		"job with a short drain": {wrap: asJob(cron.Job{Drain: 2 * time.Second}), want: time.Second},
-		"job near its time-out":  {wrap: asJob(cron.Job{Timeout: 12 * time.Second}), want: time.Second},
-		"context with a timeout": {wrap: asChild(0), timeout: 2 * time.Second, want: time.Second},
-		"derived context":        {wrap: asSingleton(0), isAttached: true, timeout: time.Minute},
-		"context of the run":     {wrap: asJob(cron.Job{Timeout: time.Hour}), isAttached: true},
-	} {
+func TestChildDoesNotWaitForItself(t *testing.T) {
+	for name, wrap := range shapes {
+		for how, detach := range detachers {
+			t.Run(name+"/"+how, func(t *testing.T) {
+				wantWait(t, 0, wrap, func(ctx context.Context, t *testing.T, s *highlander.Supervisor) {
+					withDeepStack(200, func() { removeX(detach(ctx, t), t, s) })
+				})
+			})
+		}
+	}
+}
+
+func withDeepStack(depth int, f func()) {
+	if depth == 0 {
+		f()
+		return
+	}
+	withDeepStack(depth-1, f)
+}
+
+func TestChildDoesNotWaitForItselfThroughAnErrgroup(t *testing.T) {
+	for name, wrap := range shapes {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				s, waited := oneForOne(), make(chan time.Duration)
-				suite.Must(t, s.Add(c.wrap(highlandertest.New().Node("a"), func(ctx context.Context) error {
-					time.Sleep(10 * time.Second)
-					defer time.Sleep(time.Millisecond) // or it may be restarted before the stop reaches it
-					if !c.isAttached {
-						ctx = context.WithoutCancel(ctx)
-					}
-					if c.timeout > 0 {
-						ctx = withTimeout(ctx, t, c.timeout)
-					}
-					waited <- timeRemoval(ctx, t, s)
-					return nil
-				})))
-				keepServing(t, s)
-				if got := <-waited; got != c.want {
-					t.Errorf("Remove waits for %v, want %v", got, c.want)
-				}
+			wantWait(t, 0, wrap, func(ctx context.Context, t *testing.T, s *highlander.Supervisor) {
+				ctx, cancel := context.WithCancel(ctx)
+				defer cancel()
+				awaitRemovalOfX(ctx, t, s)
 			})
 		})
 	}
 }
 
-func timeRemoval(ctx context.Context, t *testing.T, s *highlander.Supervisor) time.Duration {
-	began := time.Now()
-	if err := s.Remove(ctx, "x"); err != nil {
-		t.Error(err)
-	}
-	return time.Since(began)
+func TestChildWaitsForItsGoroutineOnlyForItsTimeToStop(t *testing.T) {
+	wantWait(t, 2*time.Second, asChild(2*time.Second), func(ctx context.Context, t *testing.T, s *highlander.Supervisor) {
+		awaitRemovalOfX(context.WithoutCancel(ctx), t, s)
+	})
 }
 
-func TestLostLeaseEndsTheWaitOfAChildForItself(t *testing.T) {
+func TestLostLeaseEndsTheWaitOfAChildForItsGoroutine(t *testing.T) {
+	var node highlander.Cluster
+	wrap := func(n highlander.Cluster, work highlander.ServiceFunc) highlander.Service {
+		node = n
+		return asSingleton(time.Minute)(n, work)
+	}
+	wantWait(t, time.Second, wrap, func(ctx context.Context, t *testing.T, s *highlander.Supervisor) {
+		time.AfterFunc(time.Second, func() { _ = node.Close() })
+		awaitRemovalOfX(context.WithoutCancel(ctx), t, s)
+	})
+}
+
+// wantWait checks how long remove takes as the work of a child.
+func wantWait(t *testing.T, want time.Duration, wrap shape, remove func(context.Context, *testing.T, *highlander.Supervisor)) {
 	synctest.Test(t, func(t *testing.T) {
-		node, s, waited := highlandertest.New().Node("a"), oneForOne(), make(chan time.Duration)
-		suite.Must(t, s.Add(asSingleton(time.Minute)(node, func(ctx context.Context) error {
-			time.AfterFunc(time.Second, func() { _ = node.Close() })
-			waited <- timeRemoval(context.WithoutCancel(ctx), t, s)
+		s, waited := oneForOne(), make(chan time.Duration)
+		suite.Must(t, s.Add(wrap(highlandertest.New().Node("a"), func(ctx context.Context) error {
+			defer time.Sleep(time.Millisecond) // or it may be restarted before the stop reaches it
+			began := time.Now()
+			remove(ctx, t, s)
+			waited <- time.Since(began)
 			return nil
 		})))
 		keepServing(t, s)
-		if got := <-waited; got != time.Second {
-			t.Errorf("Remove waits for %v", got)
+		if got := <-waited; got != want {
+			t.Errorf("Remove waits for %v, want %v", got, want)
 		}
 	})
 }
 
-func TestChildThatIsStoppingDoesNotWaitForItself(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, waited := oneForOne(), make(chan time.Duration)
-		work := highlander.ServiceFunc(func(ctx context.Context) error {
-			<-ctx.Done()
-			time.Sleep(4 * time.Second)
-			waited <- timeRemoval(context.WithoutCancel(ctx), t, s)
-			return nil
-		})
-		sick := highlander.WithHealthCheck(highlander.HealthCheck{Check: func(context.Context) error { return errors.New("sick") }})
-		suite.Must(t, s.Add(highlander.Wrap(highlandertest.New().Node("a"), highlander.ChildSpec{ID: "x", Service: work}, sick)))
-		keepServing(t, s)
-		if got := <-waited; got != 0 {
-			t.Errorf("Remove waits for %v", got)
-		}
-	})
+func removeX(ctx context.Context, t *testing.T, s *highlander.Supervisor) {
+	if err := s.Remove(ctx, "x"); err != nil {
+		t.Error(err)
+	}
+}
+
+func awaitRemovalOfX(ctx context.Context, t *testing.T, s *highlander.Supervisor) {
+	var removing sync.WaitGroup
+	removing.Go(func() { removeX(ctx, t, s) })
+	removing.Wait()
 }

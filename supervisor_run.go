@@ -348,7 +348,6 @@ func (s *supervision) startChild(c *slot) {
 	c.toldAt, c.overran = time.Time{}, false
 	below := s.scope
 	below.path, below.draining, below.singleton = c.path, c.draining, c.singleton
-	below.shutdown = func() time.Duration { return min(c.shutdown(), s.scope.shutdown()) }
 
 	run := below.newRun(s.ctx)
 	below.isWithin = func(match func(*member) bool) bool {

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"highlander/internal/hooks"
 )
 
 // scope is what a supervisor learns from the singleton or supervisor above it. It travels in the
@@ -38,10 +36,6 @@ type scope struct {
 	// isWithin reports whether match accepts the running child that has this scope, or a child above it.
 	isWithin func(match func(*member) bool) bool
 
-	// shutdown returns the shortest time to stop of that child and those above it. It is at most a
-	// minute, so that a child with unlimited time does not wait for itself for ever.
-	shutdown func() time.Duration
-
 	// draining ends when a supervisor above is going to stop this child, before it is the child's
 	// turn. Singletons below stop then.
 	draining context.Context
@@ -54,40 +48,6 @@ type scopeKey struct{}
 
 // isRemoved reports whether the child is stopping because it, or a child above it, was removed.
 func (s *scope) isRemoved() bool { return s.isWithin((*member).isRemoved) }
-
-// awaitOwnRemoval waits for the removal of m, which is the child that has this scope, or a child above it.
-//
-// Nothing shows whether the child is waiting for this call, or has left it to a goroutine. Without a wait,
-// such a goroutine could not add the child again. With a wait for the whole time to stop, a child that is
-// waiting would overrun that time. So the wait for a running child takes half of its shortest time limit.
-func (s *scope) awaitOwnRemoval(ctx context.Context, m *member) {
-	own, limit := s.run.ctx, s.shutdown()
-	if run, isJob := ctx.Value(hooks.RunKey{}).(hooks.Run); isJob {
-		own, limit = run.Context, min(limit, run.Drain)
-	}
-	if ctx.Done() == own.Done() {
-		return
-	}
-	for _, c := range []context.Context{own, ctx} {
-		if deadline, ok := c.Deadline(); ok {
-			limit = min(limit, time.Until(deadline))
-		}
-	}
-
-	select {
-	case <-s.run.returned:
-	case <-s.urgent.Done():
-	case <-ctx.Done():
-	case <-time.After(limit / 2):
-	}
-	if s.run.hasReturned() { // its siblings may have yet to stop, and its lease to be released
-		select {
-		case <-m.removed:
-		case <-ctx.Done():
-		case <-time.After(m.shutdown()):
-		}
-	}
-}
 
 // newRun prepares the run of the child that has this scope.
 func (s *scope) newRun(ctx context.Context) *childRun {
@@ -131,7 +91,6 @@ var topScope = scope{
 	window:      DefaultWindow,
 	report:      func(treeReport) {},
 	isWithin:    func(func(*member) bool) bool { return false },
-	shutdown:    func() time.Duration { return time.Minute },
 	draining:    context.Background(),
 	urgent:      context.Background(),
 }

@@ -92,7 +92,7 @@ func (p *plan) runOnce(ctx context.Context, call cronline.Attempt, report func(a
 		ctx, cancel = context.WithTimeoutCause(ctx, p.Timeout, ErrTimeout)
 		defer cancel()
 	}
-	ctx = context.WithValue(ctx, hooks.RunKey{}, hooks.Run{Context: ctx, Drain: p.Drain})
+	ctx = context.WithValue(ctx, hooks.RunKey{}, ctx)
 
 	started, detached := time.Now(), false
 	end := func(err error, background Background) {
@@ -126,7 +126,7 @@ func (p *plan) runOnce(ctx context.Context, call cronline.Attempt, report func(a
 		return withoutTimeout
 	}
 	call.OnBackground = func(err error) { end(err, BackgroundRunning) }
-	err = p.Run(cronline.WithAttempt(ctx, call))
+	err = hooks.CallChild(func() error { return p.Run(cronline.WithAttempt(ctx, call)) })
 }
 
 // outcomeOf returns the outcome of an attempt whose Job.Run returned err. stopped is the cause with

@@ -3,7 +3,7 @@
 //
 //   - A child to its singleton: [Job], [Holder], and errors such as [FinalError]. These children are
 //     scheduled jobs, the names of crontabs, and commands.
-//   - A job to the supervisors above it: [Run].
+//   - A child or a run to the supervisors above it: [CallChild] and [RunKey].
 //   - A cluster to a singleton: the optional interfaces [JobLease] and [ServerLease], and what all
 //     clusters implement in the same way, such as [Ending] and [HiddenID].
 //   - A singleton to its cluster: [SetIneligible].

@@ -19,15 +19,6 @@ type Job interface {
 	DrainTime() time.Duration
 }
 
-// Run tells a supervisor how much time a job's run has left when the run removes its own job.
-type Run struct {
-	Context context.Context // of the run; its deadline is the job's time-out
-	Drain   time.Duration
-}
-
-// RunKey is the context key of a [Run].
-type RunKey struct{}
-
 // JobService is a [Job] as a ChildSpec.Service. The singleton unwraps it, and calls Job.Serve.
 type JobService struct{ Job Job }
 
