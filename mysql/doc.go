@@ -8,7 +8,7 @@
 //
 //	import _ "highlander/mysql"
 //
-//	cluster, err := highlander.Open(ctx, "mysql://app@db/app")
+//	cluster, err := highlander.Open(ctx, "mysql://app@db/highlander")
 //
 // [Open] also takes options, and [New] takes the program's own pool.
 package mysql

@@ -11,7 +11,8 @@ import (
 	"highlander/mysql"
 )
 
-// The program has a pool already, and the cluster borrows its connections.
+// The program has a pool already, and the cluster borrows its connections. The table is then in the
+// program's database, so tell your migration tool to ignore it.
 func ExampleNew() {
 	// The time-out keeps dials of a silent address from blocking the pool.
 	db, err := sql.Open("mysql", "app:"+os.Getenv("DB_PASSWORD")+"@tcp(db.internal)/app?timeout=5s")
