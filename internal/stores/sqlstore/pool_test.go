@@ -75,15 +75,23 @@ func TestBorrowNewLogsInAndLeavesTheIdleConnections(t *testing.T) {
 	}
 }
 
-func TestBorrowNewLogsInAfterSlowPings(t *testing.T) {
+// A holder has no time for a ping of each idle connection.
+func TestBorrowNewTouchesNoIdleConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		db := openPool(t, server{pingTime: time.Second}, 0)
-		for _, idle := range []*sql.Conn{borrow(t, db), borrow(t, db)} {
-			sqlstore.GiveBack(idle)
+		db := openPool(t, server{pingTime: time.Second}, 100)
+		db.SetMaxIdleConns(100)
+		idle := make([]*sql.Conn, 60)
+		for i := range idle {
+			idle[i] = borrow(t, db)
 		}
+		for _, conn := range idle {
+			sqlstore.GiveBack(conn)
+		}
+
+		start := time.Now()
 		fresh, err := sqlstore.BorrowNew(t.Context(), db)
-		if idle := db.Stats().Idle; err != nil || idle != 2 {
-			t.Errorf("BorrowNew returns %v, and leaves %d of 2 idle connections", err, idle)
+		if left := db.Stats().Idle; err != nil || left != len(idle) || time.Since(start) > 0 {
+			t.Errorf("BorrowNew returns %v after %v, and leaves %d of %d idle connections", err, time.Since(start), left, len(idle))
 		}
 		sqlstore.GiveBack(fresh)
 	})
