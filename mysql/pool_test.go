@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"maps"
+	"sync"
 	"testing"
 	"time"
 
@@ -99,6 +100,28 @@ func TestAnyPoolWorksAndKeepsItsSettings(t *testing.T) {
 				t.Errorf("the session has changed: %v", after)
 			}
 		})
+	}
+}
+
+func TestStoppedWatchLeavesTheOnlyConnectionToTheProgram(t *testing.T) {
+	t.Parallel()
+	db := openDB(t, sharedServer(t).DSN())
+	db.SetMaxOpenConns(1)
+	before := sessionState(t, db)["pseudo_thread_id"]
+	busy, err := db.Conn(t.Context())
+	must(t, err)
+
+	s := poolStore(t, db, newTable())
+	ctx, cancel := context.WithCancel(t.Context())
+	var watching sync.WaitGroup
+	watching.Go(func() { _ = s.Watch(ctx, func(store.Changes) {}) })
+	eventually(t, "the watch waits for the pool", func() bool { return db.Stats().WaitCount > 0 })
+	cancel()
+	watching.Wait()
+
+	must(t, busy.Close())
+	if after := sessionState(t, db)["pseudo_thread_id"]; after != before {
+		t.Errorf("the program has connection %s instead of %s", after, before)
 	}
 }
 
