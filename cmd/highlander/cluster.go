@@ -70,7 +70,7 @@ may not create tables, have an administrator run this SQL. The user then needs
 SELECT, INSERT, UPDATE and DELETE on the table, and in PostgreSQL also USAGE on its
 schema. This command does not connect to the server.`,
 		Example: `  highlander schema --cluster postgres://db/app | psql -h db -U postgres app
-  highlander schema --cluster mysql://db/highlander | mysql -h db -u root -p highlander`,
+  highlander schema --cluster mysql://db/highlander | mysql -h db -p highlander`,
 		Args: cobra.NoArgs,
 	}
 	addClusterFlag(cmd)
