@@ -364,7 +364,7 @@ func TestNodeLooksForAMissingPeer(t *testing.T) {
 	}{
 		"logins lead to the old server at first": {outcome{}, hooks.Stall{IsPeerMissing: true, AreWritesFast: true}, []string{"old", "new"}},
 		"logins fail at first":                   {outcome{err: errDown}, hooks.Stall{IsPeerMissing: true, AreWritesFast: true}, []string{"old", "new"}},
-		"the server is slow":                     {outcome{}, hooks.Stall{IsPeerMissing: true}, []string{"old"}},
+		"writes are slow":                        {outcome{}, hooks.Stall{IsPeerMissing: true}, []string{"old", "new"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			play(t, hooks.Holding, movesAt(20*time.Second, tt.login), func(s *scene) {

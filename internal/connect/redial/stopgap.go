@@ -179,9 +179,8 @@ func (t *trust) prefersStopgap(ctx context.Context) bool {
 }
 
 // isLoginDue reports whether a login beside the connection is due within the given time. A missing node may be
-// on a new primary, or just dead. So it does not make the connection a stopgap, and a slow server is spared.
+// on a new primary, or just dead. So it does not make the connection a stopgap.
 func (t *trust) isLoginDue(ctx context.Context, within time.Duration) bool {
-	stall := hooks.StallOf(ctx)
-	isInDoubt := t.isStopgap || stall.IsPeerMissing && stall.AreWritesFast
+	isInDoubt := t.isStopgap || hooks.StallOf(ctx).IsPeerMissing
 	return isInDoubt && !followsHolders(ctx) && time.Until(t.retryAt) <= within
 }
