@@ -57,10 +57,13 @@ func markSilent(present []coordinator.Peer, silent []coordinator.SilentPeer) (me
 	return members, missing
 }
 
-// explainTimeout returns why this node has got no answer from a coordinator that knows all leases.
-func (c *Cluster) explainTimeout() error {
+// explainTimeout returns why this node has got no answer from a coordinator that knows all leases. last
+// is the coordinator's last answer, if any. It comes first, because a follower could only blame the coordinator.
+func (c *Cluster) explainTimeout(last answer) error {
 	awaited := make(chan []string, 1)
-	if !c.agent.do(func() { awaited <- c.agent.node.Awaited() }) {
+	if len(last.Awaited) > 0 {
+		awaited <- last.Awaited
+	} else if !c.agent.do(func() { awaited <- c.agent.node.Awaited() }) {
 		return highlander.ErrClosed
 	}
 

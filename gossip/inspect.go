@@ -28,7 +28,13 @@ type asker func(question) (answer, error)
 // the coordinator runs a version of Highlander that keeps no history, the report has only the ids
 // that have a holder.
 func (c *Cluster) Inspect(ctx context.Context) (highlander.Report, error) {
-	return inspect(c.asker(ctx))
+	return inspect(func(q question) (answer, error) {
+		a, err := c.lookUpPages(ctx, q)
+		if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			err = fmt.Errorf("%w: %w", err, c.explainTimeout(a))
+		}
+		return a, err
+	})
 }
 
 // SetHint sets the [highlander.Member.Hint] of this node. It is exported for the highlander

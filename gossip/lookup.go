@@ -36,6 +36,18 @@ type question struct {
 	Forget  bool   `json:",omitempty"` // retire ID
 	Message string `json:",omitempty"` // for the holder of ID
 	Nonce   uint32 `json:",omitempty"` // tells Message from an earlier one with the same text
+
+	// Within shortens lookupWithin, if it is positive. Release 0.8 and earlier ignore it.
+	Within time.Duration `json:",omitempty"`
+}
+
+// within returns q with a time limit that lets the node say what it waits for before ctx ends. Only a report needs
+// that, because it is the second question within the command's time-out.
+func (q question) within(ctx context.Context) question {
+	if deadline, ok := ctx.Deadline(); ok && q.Inspect {
+		q.Within = time.Until(deadline) * 9 / 10
+	}
+	return q
 }
 
 type answer struct {
@@ -60,6 +72,9 @@ type answer struct {
 	// Nor does a node of release 0.4 send these.
 	Warnings map[string]highlander.MemberWarnings // with Inspect, by the name of the node
 	Isolated bool                                 // the node that was asked is still joining, or is on a side that has to wait
+
+	// Awaited has the nodes for which the coordinator waits, unless Known. Release 0.8 and earlier do not send it.
+	Awaited []string
 
 	from string // the address of the node that was asked
 }
@@ -107,14 +122,18 @@ func move(id, to string, ask asker) error {
 // takeLookup looks up the answer to a process that is not a member, and returns a function that
 // sends it.
 func (c *Cluster) takeLookup(q question) (func(*stream), error) {
-	ctx, cancel := context.WithTimeout(c.ctx, lookupWithin)
+	within := lookupWithin
+	if q.Within > 0 {
+		within = min(within, q.Within)
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, within)
 	defer cancel()
 	s := c.agent.state()
 	isolated := c.isApart() || !s.running || s.sideWaits
 	a, err := c.asker(ctx)(q)
 	a.Isolated = isolated
 	if errors.Is(err, context.DeadlineExceeded) {
-		return nil, c.explainTimeout()
+		return nil, c.explainTimeout(a)
 	}
 	if err != nil {
 		return nil, err
@@ -127,8 +146,9 @@ func (c *Cluster) takeLookup(q question) (func(*stream), error) {
 }
 
 // lookUp asks the coordinator until it gets an answer. It asks again if the coordinator
-// changes, or has not heard from all nodes yet.
+// changes, or has not heard from all nodes yet. If ctx ends, it returns the last answer with the error.
 func (c *Cluster) lookUp(ctx context.Context, q question) (answer, error) {
+	var a answer
 	for {
 		answers := make(chan answer, 1)
 		if !c.agent.do(func() {
@@ -140,9 +160,8 @@ func (c *Cluster) lookUp(ctx context.Context, q question) (answer, error) {
 		}) {
 			return answer{}, highlander.ErrClosed
 		}
-		var a answer // stays empty, so a.Known is false, if the link to the coordinator ends
 		select {
-		case a = <-answers:
+		case a = <-answers: // empty, so a.Known is false, if the link to the coordinator ends
 		case <-ctx.Done():
 			return a, context.Cause(ctx)
 		}
@@ -172,6 +191,7 @@ func (a *agent) answer(q question) (found answer) {
 
 	switch {
 	case !found.Known:
+		found.Awaited = a.node.Awaited()
 	case q.MoveWon != 0:
 		found.Refused = a.node.AskToMove(q.ID, q.MoveWon, q.To)
 	case q.Forget:
