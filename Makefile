@@ -161,7 +161,7 @@ SOAK_TESTS := vet race plain pods systemd programs oldest-root oldest-others new
 SIMULATIONS := leasing coordinator stories
 SOAK_SEEDS := properties $(addprefix safety-,$(SIMULATIONS)) $(addprefix waits-,$(SIMULATIONS))
 SOAK_LABS := $(addprefix faults-,embedded postgres crowd mysql etcd) $(addprefix cron-,embedded postgres etcd) \
-	$(addprefix routine-,postgres mysql etcd) $(addprefix ride-out-,postgres mysql etcd) quorum ports fail-overs
+	$(addprefix routine-,postgres mysql etcd) $(addprefix ride-out-,postgres mysql etcd) quorum ports sick fail-overs
 SOAK_PARTS := $(addprefix soak-,$(SOAK_TESTS) $(SOAK_SEEDS) $(SOAK_LABS))
 .PHONY: soak-parts $(SOAK_PARTS)
 $(SOAK_PARTS): CHECK := soak
@@ -231,6 +231,8 @@ soak-quorum:
 soak-ports: LABS := 4
 soak-ports:
 	$(LAB) ^TestSharedPortsFaults
+soak-sick:
+	$(TEST) ./internal/test/lab -v -run ^TestSickHost -sick-for 150s
 
 # 0.7 followed a fail-over better than 0.8.
 soak-fail-overs:

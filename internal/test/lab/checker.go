@@ -80,6 +80,9 @@ var (
 	RuleExit       = suite.Rule{Kind: suite.Waits, Name: "highlander ends when it is told to"}
 	RuleCounts     = suite.Rule{Kind: suite.Waits, Name: "the counts of a job match its runs"}
 	RuleNoneMissed = suite.Rule{Kind: suite.Waits, Name: "a rolling restart costs no tick"}
+	RuleSick       = suite.Rule{Kind: suite.Waits, Name: "a sick host holds up the work no more than a dead one"}
+	RuleNamed      = suite.Rule{Kind: suite.Waits, Name: "a sick host is named"}
+	RuleUnmoved    = suite.Rule{Kind: suite.Waits, Name: "outages of the server move no work"}
 )
 
 // Check returns what was broken, in the order of time.

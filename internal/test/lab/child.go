@@ -22,6 +22,7 @@ import (
 type Child struct {
 	IgnoreTerm      bool          // ignores SIGTERM
 	Slow            time.Duration // takes so long to stop
+	Lasts           time.Duration // if set, ends by itself after this time, as a job does
 	Forks           int           // has grandchildren, which end at SIGTERM ...
 	Sessions        bool          // ... in sessions of their own
 	ForksIgnoreTerm bool          // ... or ignore it
@@ -38,6 +39,9 @@ func (c Child) args() []string {
 	if c.Slow > 0 {
 		args = append(args, "-slow="+c.Slow.String())
 	}
+	if c.Lasts > 0 {
+		args = append(args, "-lasts="+c.Lasts.String())
+	}
 	if c.Forks > 0 {
 		args = append(args, "-forks="+strconv.Itoa(c.Forks))
 	}
@@ -53,6 +57,7 @@ func (c Child) args() []string {
 func (c *Child) flags(set *flag.FlagSet) {
 	set.BoolVar(&c.IgnoreTerm, "ignore-term", false, "")
 	set.DurationVar(&c.Slow, "slow", 0, "")
+	set.DurationVar(&c.Lasts, "lasts", 0, "")
 	set.IntVar(&c.Forks, "forks", 0, "")
 	set.BoolVar(&c.Sessions, "sessions", false, "")
 	set.BoolVar(&c.ForksIgnoreTerm, "forks-ignore-term", false, "")
@@ -121,7 +126,7 @@ func (c *child) run(ledger, lock string) (err error) {
 	if c.parent != 0 {
 		return c.beGrandchild(begin)
 	}
-	c.writeAt(begin, Start, "")
+	c.writeAt(begin, Start, os.Getenv("HIGHLANDER_TICK"))
 	id, err := os.OpenFile(lock, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
@@ -136,7 +141,10 @@ func (c *child) run(ledger, lock string) (err error) {
 	}
 	tick := time.NewTicker(tickEvery)
 	defer tick.Stop()
-	var slow <-chan time.Time
+	var slow, done <-chan time.Time
+	if c.how.Lasts > 0 {
+		done = time.After(c.how.Lasts)
+	}
 	for {
 		select {
 		case <-tick.C:
@@ -146,6 +154,9 @@ func (c *child) run(ledger, lock string) (err error) {
 			if !c.how.IgnoreTerm && slow == nil {
 				slow = time.After(c.how.Slow)
 			}
+		case <-done:
+			c.write(Stop, "")
+			return nil
 		case <-slow:
 			c.write(Stop, "")
 			return nil

@@ -25,5 +25,6 @@
 //	record, checker, ride, figures      what happened, and what of it was wrong
 //
 // soak_test.go applies faults of all kinds, also in a crowd, with ride-out, a quorum and shared
-// ports, and cron_test.go does so to a scheduled job. In the other tests, one thing breaks.
+// ports, and cron_test.go does so to a scheduled job. In sick_test.go, one fault lasts until the end.
+// In the other tests, one thing breaks.
 package lab

@@ -94,7 +94,10 @@ func etcdCluster(t *testing.T) ServerConfig {
 func newLab(t *testing.T, cfg Config) *Lab {
 	t.Helper()
 	needLab(t)
-	cfg.Binary, cfg.Dir = highlander.build(t), t.TempDir()
+	cfg.Binary, cfg.Dir = *programFlag, t.TempDir()
+	if cfg.Binary == "" {
+		cfg.Binary = highlander.build(t)
+	}
 	cfg.OlderBinary = *olderFlag
 	cfg.IsBusy = *faultsFlag == 0
 	l, err := New(cfg)

@@ -25,6 +25,8 @@ type Link struct {
 	Loss   float64       // share of frames that vanish
 	Delay  time.Duration // of every frame ...
 	Jitter time.Duration // ... and up to so much more, so that they overtake each other
+	MTU    int           // if set, longer packets vanish
+	NoTCP  bool          // TCP segments vanish
 
 	// LaterPorts limits all of that to TCP and UDP for the shared ports after the first, as a
 	// firewall would. Refuse then drops UDP.
@@ -44,7 +46,13 @@ func (l Link) forFrame(frame []byte) Link {
 	return l
 }
 
-// with returns the worst of two links that apply to all ports.
+// filters reports whether the link drops a frame for its length or its protocol.
+func (l Link) filters(frame []byte) bool {
+	_, isTCP := parseSegment(frame)
+	return (l.NoTCP && isTCP) || (l.MTU > 0 && len(frame)-headerLen > l.MTU)
+}
+
+// with returns the worst of two links that apply to all ports and filter nothing.
 func (l Link) with(m Link) Link {
 	return Link{Cut: l.Cut || m.Cut, Refuse: l.Refuse || m.Refuse, Loss: max(l.Loss, m.Loss), Delay: max(l.Delay, m.Delay), Jitter: max(l.Jitter, m.Jitter)}
 }
@@ -247,7 +255,7 @@ func (s *Switch) carry(from, to int, frame []byte) {
 	if isTCP {
 		s.note(from, to, seg)
 	}
-	lost := link.Cut || link.Loss > 0 && s.random.Float64() < link.Loss
+	lost := link.Cut || link.filters(frame) || link.Loss > 0 && s.random.Float64() < link.Loss
 	delay := link.Delay
 	if link.Jitter > 0 {
 		delay += time.Duration(s.random.Int64N(int64(link.Jitter)))

@@ -66,21 +66,26 @@ const startMark = "---- "
 
 // Start starts highlander; the node must have none.
 func (n *Node) Start(how Child) error {
-	exe, err := os.Executable()
+	child, err := n.childCommand(how)
 	if err != nil {
 		return err
 	}
 	binary := n.nextBinary()
 	cmd := exec.Command(binary, "run", "--id", n.id(), "--cluster", cmp.Or(n.Cluster, n.lab.clusterURL(n)), "--events", n.events,
-		"--shutdown", n.lab.cfg.Shutdown.String(), "--restart", "always", "--max-restarts", "1000000", "--",
-		exe, childMode, "-ledger="+n.lab.path("ledger"), "-lock="+n.lab.path("lock"+n.Lock))
-	cmd.Args = append(cmd.Args, how.args()...)
+		"--shutdown", n.lab.cfg.Shutdown.String(), "--restart", "always", "--max-restarts", "1000000", "--")
+	cmd.Args = append(cmd.Args, child...)
 	if n.Args != nil {
 		cmd = exec.Command(binary, n.Args...)
 	}
 	cmd.Env = append(os.Environ(), markEnv+"="+n.lab.mark)
 	cmd.SysProcAttr = &syscall.SysProcAttr{}
 	return n.run(cmd, fmt.Sprintf("%s starts, its child: %v", binary, how))
+}
+
+// childCommand returns the command that runs the lab's child on the node.
+func (n *Node) childCommand(how Child) ([]string, error) {
+	exe, err := os.Executable()
+	return append([]string{exe, childMode, "-ledger=" + n.lab.path("ledger"), "-lock=" + n.lab.path("lock"+n.Lock)}, how.args()...), err
 }
 
 // nextBinary returns the highlander for the next start. The nodes do not all begin with the same one.

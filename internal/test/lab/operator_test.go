@@ -44,8 +44,9 @@ func (n *Node) operate(t *testing.T, args ...string) (out []byte) {
 type clusterStatus struct {
 	Members  []struct{ Node, Addr string }
 	Problems []struct {
-		Kind   problems.Kind
-		Detail string
+		Kind    problems.Kind
+		Subject string
+		Detail  string
 	}
 }
 

@@ -239,7 +239,7 @@ type Entry string
 
 // What children write. All but Fork are about the child itself.
 const (
-	Start   Entry = "start"   // it begins; written before it looks for others
+	Start   Entry = "start"   // it begins; written before it looks for others. Note is the tick of a job
 	Overlap Entry = "overlap" // another one has the lock of the id: Note says who
 	Alone   Entry = "alone"   // the lock is its own now, after an Overlap
 	Tick    Entry = "tick"    // it runs

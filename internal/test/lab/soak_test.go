@@ -23,6 +23,8 @@ var (
 	labsFlag   = flag.Int("labs", 0, "how many labs, side by side, share these faults; each has a seed of its own")
 	seedFlag   = flag.Uint64("seed", suite.FirstSeed(), "seed of the first lab")
 	olderFlag  = flag.String("older", "", "path of an older highlander `program`, which the nodes run at every other start")
+
+	programFlag = flag.String("program", "", "path of a highlander `program` to test instead of this checkout")
 )
 
 // Faults of all kinds, drawn at random, several at a time.
