@@ -283,7 +283,9 @@ func (t *tracker) reportLastingErrors(now time.Time, assessment problems.Assessm
 		since := cmp.Or(before[k], now)
 		t.failingSince[k] = since
 		byKind[p.Kind] = append(byKind[p.Kind], idProblem{key: k, id: id.ID, node: lastNode(id), since: cmp.Or(p.Since, since), problem: p})
-		if now.Sub(since) >= ReportAfter && !slices.Contains(due, p.Kind) {
+		// Do not wait with interruptions, because the next one may cut this node off and so reset its timer.
+		hasLasted := now.Sub(since) >= ReportAfter || p.Kind == problems.InterruptedOften && t.hasLease
+		if hasLasted && !slices.Contains(due, p.Kind) {
 			due = append(due, p.Kind)
 		}
 	}
@@ -337,8 +339,10 @@ func (t *tracker) reportRecoveries(now time.Time, assessment problems.Assessment
 
 	before := t.passingSince
 	t.passingSince = map[key]time.Time{}
-	return t.closeAlerts(func(_ *alert, k key) bool {
-		if isFailing[k] {
+	return t.closeAlerts(func(a *alert, k key) bool {
+		// Interruptions that only slow down for a while must not cause a recovery and another message.
+		hasSlowedDown := a.Kind == problems.InterruptedOften && t.problemOf(k).Kind == problems.Interrupted
+		if isFailing[k] || hasSlowedDown {
 			return false
 		}
 		since := cmp.Or(before[k], now)

@@ -38,18 +38,20 @@ func (t *tracker) warningsOfCluster() (all []warning) {
 
 func (t *tracker) warningsOfIDs() (all []warning) {
 	for _, id := range t.assessment.IDs {
-		if p, _ := t.assessment.ProblemOf(id.ID); t.isWarningToSend(p) {
+		if p, _ := t.assessment.ProblemOf(id.ID); t.isWarningToSend(id, p) {
 			all = append(all, warning{warningID{p.Kind, keyOf(id)}, idProblem{id: id.ID, node: lastNode(id), problem: p}})
 		}
 	}
 	return all
 }
 
-// isWarningToSend reports whether the problem of an id is a warning that --notify should get if it lasts.
-func (t *tracker) isWarningToSend(p problems.Problem) bool {
+// isWarningToSend reports whether p, the problem of id, is a warning that --notify should get if it lasts.
+func (t *tracker) isWarningToSend(id highlander.IDStatus, p problems.Problem) bool {
 	switch p.Kind {
 	case problems.Paused, problems.Unsteady: // a pause is intentional, and a child that failed is restarted
 		return false
+	case problems.Interrupted: // the alert about frequent interruptions stays open for as long as this warning
+		return !t.hasAlert(keyOf(id))
 	case problems.NoStandby:
 		// Avoid redundant messages. A missing host gets its own warning, and all jobs of a crontab have the
 		// same standbys, so only the warning of Program.IDs[0] is sent. A command with --restart no or --wait

@@ -37,9 +37,13 @@ const ofCluster = ""
 
 // delay returns how long a warning must last before it is sent. The delay is short for the warnings that two
 // nodes held an id at once, because they describe a past event, and would disappear just as warnAfter ends.
+// Interruptions have no delay, because each further one would reset the timer.
 func (w warning) delay() time.Duration {
-	if w.group == problems.RanTwice || w.group == problems.HeldTwice {
+	switch w.group {
+	case problems.RanTwice, problems.HeldTwice:
 		return ReportAfter
+	case problems.Interrupted:
+		return 0
 	}
 	return warnAfter
 }
@@ -123,8 +127,15 @@ func (ws *warnings) endNotifications(now time.Time, mayBeHidden func(warningID) 
 
 // addNotification creates a notification for a warning that is due. It includes all other current warnings of
 // the same group that have no notification yet, even if they are not due.
+//
+// The jobs of a crontab get their leases back one by one, so an interrupted id joins the notification of the others.
 func (ws *warnings) addNotification(due warning) {
-	n := &warningNotification{Group: due.group}
+	i := slices.IndexFunc(ws.notifications, func(n *warningNotification) bool { return n.Group == due.group })
+	if i < 0 || due.group != problems.Interrupted {
+		i, ws.notifications = len(ws.notifications), append(ws.notifications, &warningNotification{Group: due.group})
+	}
+
+	n := ws.notifications[i]
 	for _, w := range ws.shown {
 		if w.group != due.group || ws.hasNotification(w.warningID) {
 			continue
@@ -132,9 +143,8 @@ func (ws *warnings) addNotification(due warning) {
 		if n.Count == 0 {
 			n.ID, n.Kind, n.Since = w.id, w.problem.Kind, cmp.Or(w.problem.Since, ws.firstSeen[w.warningID].since).Unix()
 		}
-		n.Keys, n.Count = append(n.Keys, w.warningID.key), n.Count+1
+		n.Keys, n.Count, n.isOver = append(n.Keys, w.warningID.key), n.Count+1, false
 	}
-	ws.notifications = append(ws.notifications, n)
 }
 
 func (n *warningNotification) has(id warningID) bool {

@@ -73,8 +73,9 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 			}
 		}
 
+		own := moreUrgent(problemOf(*id, now), interruptionProblem(*id, now))
 		ofNodes := moreUrgent(a.copies.problemOf(*id), revisions.problemOf(*id, now))
-		if p := cluster.explain(*id, checks.explain(*id, moreUrgent(problemOf(*id, now), ofNodes))); p.Kind != "" {
+		if p := cluster.explain(*id, checks.explain(*id, moreUrgent(own, ofNodes))); p.Kind != "" {
 			p.Subject, p.Count, p.Severity = id.ID, 1, p.Kind.severity()
 			origin := cronline.OriginOf(id.Checkpoint)
 			p.Source, p.crontab = origin.Source, origin.Crontab

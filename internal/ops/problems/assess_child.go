@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/cron"
-	"highlander/internal/crontab/jobset"
 	"highlander/internal/hooks"
 )
 
@@ -72,7 +70,7 @@ func recentOverlap(id highlander.IDStatus, now time.Time) Problem {
 // overlapKind returns the kind of warning for an id that two nodes held at once. An ordinary child ran on both
 // nodes. A job or crontab was only held twice, because no run may have been due in that time.
 func overlapKind(id highlander.IDStatus) Kind {
-	if _, err := cron.DecodeStatus(id.Checkpoint); err == nil || jobset.IsCrontab(id.Checkpoint) {
+	if isScheduled(id) {
 		return HeldTwice
 	}
 	return RanTwice

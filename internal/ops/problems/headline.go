@@ -56,6 +56,8 @@ func (p Problem) verdict() string {
 		return "Work may have stopped"
 	case p.Kind == CrashLoop: // the child may be running at this moment
 		return "Work keeps failing"
+	case p.Kind == InterruptedOften:
+		return "Work keeps stopping"
 	}
 	return "Work is not being done"
 }

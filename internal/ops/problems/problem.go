@@ -24,6 +24,10 @@ const (
 	NoStandby    Kind = "no standby"
 	BadRevision  Kind = "bad revision"
 
+	// Problems of an id whose holders keep losing its lease.
+	InterruptedOften Kind = "keeps being interrupted"
+	Interrupted      Kind = "interrupted repeatedly"
+
 	// Problems of a scheduled job. Paused and HeldTwice can also apply to a whole crontab.
 	RunHangs   Kind = "run hangs"
 	RunSlow    Kind = "run is slow"
@@ -59,10 +63,10 @@ const (
 // These lists determine the severity and the urgency of each kind, the most urgent first. Every Kind above must
 // be in one of them, because summarize drops a problem whose kind is not listed.
 var (
-	errorKinds   = []Kind{NoHolder, HolderSilent, CrashLoop, Stuck, Failed, Overdue, ClockAhead, RunHangs, RunFailed, TickMissed}
+	errorKinds   = []Kind{NoHolder, HolderSilent, CrashLoop, Stuck, Failed, InterruptedOften, Overdue, ClockAhead, RunHangs, RunFailed, TickMissed}
 	warningKinds = []Kind{
 		WorkPaused, RidingOut, Unreachable, RanTwice, HeldTwice, ClosedPort, UnsafeQuorum, NoSpareHost, BadFolder, NotifyFails,
-		BadRevision, RunSlow, LongQueued, SkipsTicks, Unsteady, Paused, BadCrontab, EmptyCrontab, CopiesDiffer, NoStandby,
+		BadRevision, RunSlow, LongQueued, SkipsTicks, Unsteady, Paused, BadCrontab, EmptyCrontab, CopiesDiffer, Interrupted, NoStandby,
 	}
 	byUrgency = slices.Concat(errorKinds, warningKinds)
 )

@@ -211,7 +211,8 @@ func (c messagesRule) checkEndIsReported(id string) {
 	messages := filter(c.messagesOf(id), func(m *Message) bool {
 		return m.At <= end.At && !c.isKilledBeforeRecovery(m) && !c.isLostWithTheQuorum(m)
 	})
-	if len(messages) > 0 && !last(messages).IsRecovery && !c.endedUnwatched(last(messages)) {
+	mayWait := len(messages) > 0 && last(messages).Kind == problems.InterruptedOften && c.mayBeInterrupted(end.At)
+	if len(messages) > 0 && !last(messages).IsRecovery && !c.endedUnwatched(last(messages)) && !mayWait {
 		c.failf(id, end.At, "it works again, and that is not reported")
 	}
 	outages := filter(c.Messages, func(m *Message) bool { return m.ID == id && m.isOfOutage() })

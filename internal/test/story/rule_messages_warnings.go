@@ -39,6 +39,9 @@ func (c messagesRule) mayHaveLasted(m *Message) bool {
 	if m.Kind == problems.RanTwice || m.Kind == problems.HeldTwice {
 		return true
 	}
+	if m.Kind == problems.Interrupted {
+		return c.mayBeInterrupted(m.At)
+	}
 	during := Span{m.At - warnAfter + callDelay, m.At - callDelay}
 	lacksIt := func(s Snapshot) bool { return during.contains(s.At) && s.Err == nil && !s.shows(m.Kind) }
 	return m.At >= warnAfter && !slices.ContainsFunc(c.Snapshots, lacksIt)

@@ -41,12 +41,14 @@ func (c statusRule) check() {
 		for _, child := range c.children {
 			c.checkLastFailure(child, statusOf(child.ID))
 			c.checkLosses(statusOf(child.ID))
+			c.checkInterruptions(statusOf(child.ID))
 		}
 		c.checkLostTicks(snapshot, statusOf)
 		c.checkCopies(statusOf(crontabName))
 		for _, id := range snapshot.IDs {
 			if strings.HasPrefix(id.ID, crontabName) {
 				c.checkCrontabStatus(statusOf(id.ID))
+				c.checkInterruptions(statusOf(id.ID))
 			}
 		}
 	}
@@ -67,6 +69,7 @@ func (c statusRule) checkWorkerStatus(w Worker, s status) {
 		c.failf(w.ID, s.at, "it keeps failing, but status shows %q and %+v", s.problem.Text(), s.Failure)
 	case w.failsRarely() && s.Failure != nil && s.Failure.InRow > 1:
 		c.failf(w.ID, s.at, "it fails rarely, but status shows %+v", *s.Failure)
+	case s.problem.Kind == problems.InterruptedOften: // see checkInterruptions
 	case c.isSound(w, runs, s) && (s.isError() || s.problem.Kind == problems.Unsteady):
 		c.failf(w.ID, s.at, "it has worked since %s, but status shows %q", clock(latest.From), s.problem.Text())
 	}

@@ -21,7 +21,7 @@ func (c statusRule) checkCopies(s status) {
 	active := c.program.Crontab.idsIn(holder.copyAt(s.at).Version) // an edited line has another id
 	differs := func(p *Process) bool { return !slices.Equal(c.program.Crontab.idsIn(p.copyAt(s.at).Version), active) }
 
-	want, named := []problems.Kind{"", problems.NoStandby}, []*Process(nil)
+	want, named := []problems.Kind{"", problems.Interrupted, problems.NoStandby}, []*Process(nil)
 	switch {
 	case slices.Contains(bad, holder):
 		want, named = []problems.Kind{problems.Stuck}, []*Process{holder}

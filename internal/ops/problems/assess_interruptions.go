@@ -1,0 +1,85 @@
+package problems
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"highlander"
+	"highlander/cron"
+	"highlander/internal/crontab/jobset"
+	"highlander/internal/hooks"
+)
+
+const (
+	// interruptionGap is the longest time between two interruptions of one series. A series is shown for as long
+	// after its last interruption, so the problem does not come and go with a link that flaps.
+	interruptionGap = 10 * time.Minute
+
+	// manyInterruptions is the length at which every series is a problem. A shorter series can be maintenance,
+	// such as a switch-over of the server and the switch back.
+	manyInterruptions = 3
+
+	// burstTime is how recent manyInterruptions must be to count as an error. At a slower rhythm, the child
+	// works most of the time.
+	burstTime = 3 * time.Minute
+)
+
+// interruptionProblem returns the problem of a running id whose holders keep losing the lease, or the zero value.
+// It is only a warning if the id has left the host that lost it, because the work is being done. For a job or a
+// crontab it is always a warning: no run may have been going, and a run that was cut short is an error by itself.
+func interruptionProblem(id highlander.IDStatus, now time.Time) Problem {
+	series := interruptions(id, now)
+	if id.State != highlander.IDRunning || len(series) < 2 {
+		return Problem{}
+	}
+
+	last := series[0]
+	hasLeftBadHost := Host(series[1].Node) == Host(last.Node) && Host(id.Holder.Node) != Host(last.Node)
+	if !hasLeftBadHost && len(series) < manyInterruptions {
+		return Problem{}
+	}
+
+	p := Problem{Kind: Interrupted, Since: last.Time, isEvent: true}
+	p.cause = fmt.Sprintf("last on %s, which %s", Host(last.Node), reasonPhrase(last))
+	switch {
+	case hasLeftBadHost:
+		p.cause += "; now on " + Host(id.Holder.Node)
+	case now.Sub(series[manyInterruptions-1].Time) < burstTime && !isScheduled(id):
+		p.Kind, p.Since, p.isEvent = InterruptedOften, series[len(series)-1].Time, false
+	}
+	p.Detail = p.cause
+	return p
+}
+
+// interruptions returns the id's current series of lost leases, the newest first. The death of a process is no
+// interruption, and deaths in a row are a crash loop. But the history also says "died" of a process that was
+// frozen or is still cut off, so that counts if the process has lost the lease more than once.
+func interruptions(id highlander.IDStatus, now time.Time) (series []highlander.LeaseEnd) {
+	if DeathsInRow(id) >= hooks.CrashLoopFailures && !isScheduled(id) {
+		return nil
+	}
+
+	next := now
+	for _, end := range id.History {
+		isOtherLoss := func(e highlander.LeaseEnd) bool { return e.Node == end.Node && !e.Time.Equal(end.Time) && isLoss(e) }
+		isDeath := end.Reason == highlander.ReasonDied && !slices.ContainsFunc(id.History, isOtherLoss)
+		if isLoss(end) && !isDeath && next.Sub(end.Time) < interruptionGap {
+			series, next = append(series, end), end.Time
+		}
+	}
+	return series
+}
+
+// isLoss reports whether a lease has ended against the will of its holder. The lease that a node gives up after
+// a netsplit does not count, because another node was running the child.
+func isLoss(end highlander.LeaseEnd) bool {
+	losses := []highlander.Reason{highlander.ReasonDied, highlander.ReasonDisconnected, highlander.ReasonNoQuorum}
+	return slices.Contains(losses, end.Reason) && end.OverlapSince.IsZero()
+}
+
+// isScheduled reports whether an id is a job or a crontab, as opposed to a child that runs all the time.
+func isScheduled(id highlander.IDStatus) bool {
+	_, err := cron.DecodeStatus(id.Checkpoint)
+	return err == nil || jobset.IsCrontab(id.Checkpoint)
+}

@@ -1,0 +1,71 @@
+package problems
+
+import (
+	"testing"
+	"time"
+
+	"highlander"
+)
+
+func TestInterruptions(t *testing.T) {
+	const cut, died, noQuorum = highlander.ReasonDisconnected, highlander.ReasonDied, highlander.ReasonNoQuorum
+	onA := func(reason highlander.Reason, minutes ...int) (history []highlander.LeaseEnd) {
+		for _, m := range minutes {
+			history = append(history, ended(m, "a#1", reason))
+		}
+		return history
+	}
+	heldBy := func(node string, history ...highlander.LeaseEnd) highlander.IDStatus {
+		return running("x", node, "c#1", history...)
+	}
+	idleJob := job(`"next":"@1"`)
+	idleJob.History = onA(cut, 0, -1, -2)
+	afterDeaths := heldBy("a#1", onA(died, -7, -8, -9)...)
+	afterDeaths.Holder.Since = minute(-7)
+	afterNetsplit := heldBy("b#1", ended(-5, "a#1", cut), ended(-11, "a#1", died))
+	afterNetsplit.History[1].OverlapSince = minute(-12)
+
+	for name, c := range map[string]struct {
+		id   highlander.IDStatus
+		want string
+	}{
+		"a child that cannot move": {
+			heldBy("a#1", onA(cut, 0, -1, -2)...),
+			"keeps being interrupted since 2027-03-01 03:10:00 UTC, last on a, which could not reach the server",
+		},
+		"a child that is interrupted wherever it runs": {
+			heldBy("a#1", ended(0, "c#1", noQuorum), ended(-1, "b#1", noQuorum), ended(-2, "a#1", noQuorum)),
+			"keeps being interrupted since 2027-03-01 03:10:00 UTC, last on c, which lost its quorum",
+		},
+		"a child that has left the bad host": {
+			heldBy("b#1", append(onA(highlander.ReasonMoved, 0), onA(cut, 0, -1, -2)...)...),
+			"interrupted repeatedly at 2027-03-01 03:12:00 UTC, last on a, which could not reach the server; now on b",
+		},
+		"a child that has left a host that froze twice": {
+			heldBy("b#1", onA(died, -1, -2)...),
+			"interrupted repeatedly at 2027-03-01 03:11:00 UTC, last on a, which died, froze or was cut off; now on b",
+		},
+		"a slow rhythm": {
+			heldBy("a#1", onA(cut, -9, -18, -27)...),
+			"interrupted repeatedly at 2027-03-01 03:03:00 UTC, last on a, which could not reach the server",
+		},
+		"a job between its runs": {
+			idleJob,
+			"interrupted repeatedly at 2027-03-01 03:12:00 UTC, last on a, which could not reach the server",
+		},
+		"no holder":                   {vacant("x", onA(cut, 0, -1, -2)...), "no holder since 2027-03-01 03:12:00 UTC, last on a, which could not reach the server"},
+		"ten minutes later":           {heldBy("a#1", onA(cut, -10, -11, -12)...), ""},
+		"outages that are far apart":  {heldBy("a#1", onA(cut, 0, -1, -11)...), ""},
+		"one outage":                  {heldBy("b#1", onA(cut, 0)...), ""},
+		"two restarts of the server":  {heldBy("a#1", onA(cut, 0, -1)...), ""},
+		"deploys and moves":           {heldBy("b#1", append(onA(highlander.ReasonStopped, 0, 0, 0), onA(highlander.ReasonMoved, -1, -1)...)...), ""},
+		"deploys that kill":           {heldBy("b#1", ended(0, "a#2", died), ended(-1, "a#1", died), ended(-2, "c#1", cut)), ""},
+		"a crash loop that has ended": {afterDeaths, ""},
+		"the end of a second child":   {afterNetsplit, ""},
+	} {
+		got, _ := Assess(highlander.Report{IDs: []highlander.IDStatus{c.id}}, night.Add(time.Second)).ProblemOf("x")
+		if got.Text() != c.want {
+			t.Errorf("%s: got %q, want %q", name, got.Text(), c.want)
+		}
+	}
+}

@@ -1,0 +1,64 @@
+package story
+
+import (
+	"slices"
+	"time"
+
+	"highlander"
+	"highlander/internal/ops/problems"
+)
+
+// The limits of docs/operate/troubleshooting.md.
+const (
+	interruptionGap   = 10 * time.Minute
+	manyInterruptions = 3
+)
+
+func isOfInterruptions(kind problems.Kind) bool {
+	return kind == problems.Interrupted || kind == problems.InterruptedOften
+}
+
+// checkInterruptions requires a problem for a worker that runs again after many lost leases. It allows no such
+// problem for deploys, moves or kills.
+func (c statusRule) checkInterruptions(s status) {
+	isQuiet := s.problem.Kind == "" || s.problem.Kind == problems.NoStandby
+	switch {
+	case isOfInterruptions(s.problem.Kind) && !c.mayBeInterrupted(s.at):
+		c.failf(s.ID, s.at, "no series of outages explains %q", s.problem.Text())
+	case isQuiet && c.keepsBeingInterrupted(s):
+		c.failf(s.ID, s.at, "it keeps being interrupted, but status shows %q", s.problem.Text())
+	}
+}
+
+// keepsBeingInterrupted reports whether a worker is running, and recent outages have ended the runs before.
+func (c statusRule) keepsBeingInterrupted(s status) bool {
+	runs := c.runsBefore(s.ID, s.at)
+	if len(runs) <= manyInterruptions || last(runs).isJob() || last(runs).To < s.at || c.cluster.Kind == InMemory {
+		return false
+	}
+	return !slices.ContainsFunc(runs[len(runs)-1-manyInterruptions:len(runs)-1], func(r *Run) bool {
+		hasReported := r.Process.Stopping > s.at && c.outageOf(r.Process, Span{s.at - handOverTime, s.at}) == nil
+		return r.Cause != highlander.ErrLeaseLost || r.To < s.at-interruptionGap+time.Minute || !hasReported
+	})
+}
+
+// mayBeInterrupted reports whether an id may have lost two leases by t, not both in a kill, and the last one
+// recently.
+func (e *evidence) mayBeInterrupted(t time.Duration) bool {
+	var faults []Span
+	for _, o := range e.Outages {
+		faults = append(faults, e.untilReconnected(o))
+	}
+	for _, command := range filter(e.Commands, func(command *Command) bool { return command.Verb == Expire }) {
+		faults = append(faults, command.Span)
+	}
+	faults = filter(faults, func(s Span) bool { return s.From <= t })
+	if len(faults) == 0 {
+		return false
+	}
+
+	for _, p := range filter(e.Processes, func(p *Process) bool { return p.Killed && p.To <= t }) {
+		faults = append(faults, Span{p.To, p.To})
+	}
+	return len(faults) > 1 && slices.ContainsFunc(faults, Span{t - interruptionGap - messageDelay, t}.overlaps)
+}
