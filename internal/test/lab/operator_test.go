@@ -43,11 +43,13 @@ func (n *Node) operate(t *testing.T, args ...string) (out []byte) {
 // clusterStatus is a part of the output of "highlander status --json".
 type clusterStatus struct {
 	Members  []struct{ Node, Addr string }
-	Problems []struct {
-		Kind    problems.Kind
-		Subject string
-		Detail  string
-	}
+	Problems []statusProblem
+}
+
+type statusProblem struct {
+	Kind    problems.Kind
+	Subject string
+	Detail  string
 }
 
 // problem returns the details of all problems of a kind.

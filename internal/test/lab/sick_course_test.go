@@ -4,10 +4,12 @@ package lab
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"highlander/internal/test/suite"
@@ -224,4 +226,55 @@ func oneMessageNamesHost(c sickCourse) []suite.Violation {
 		return []suite.Violation{RuleNamed.Violationf("%d messages reported a problem; want one, which names %s", len(problems), c.sick)}
 	}
 	return nil
+}
+
+// soundCourse returns a course that meets all targets: n1 is sick for 100 s, and n2 runs each tick.
+func soundCourse() sickCourse {
+	const period, length = 2 * time.Second, 100 * time.Second
+	c := sickCourse{
+		sickCase: sickCase{work: workload{period: period}, holder: "n2", sick: "n1"},
+		span:     Span{0, length},
+		began:    time.Unix(0, 0),
+		record:   Record{HasQuorum: true, End: length, Processes: []Process{{Node: "n1"}, {Node: "n2"}}},
+		statuses: []statusSample{{at: length}},
+		messages: []message{{state: "problem", text: "n1 waits"}, {state: "recovered"}},
+	}
+	c.statuses[0].status.Problems = []statusProblem{{Subject: "n1"}}
+	for at := period; at < length; at += period {
+		line := Line{At: at, Node: "n2", PID: int(at / period), Token: 1, Note: c.began.Add(at).UTC().Format(time.RFC3339)}
+		for _, line.Entry = range []Entry{Start, Stop, Dead} {
+			c.record.Ledger = append(c.record.Ledger, line)
+		}
+	}
+	return c
+}
+
+func TestSickCourseFindsEachViolation(t *testing.T) {
+	const linesPerRun = 3
+	dropRuns := func(c *sickCourse, from, until int) {
+		c.record.Ledger = slices.Delete(c.record.Ledger, from*linesPerRun, until*linesPerRun)
+	}
+	check := func(c sickCourse) []suite.Violation {
+		return slices.Concat(c.safetyViolations(), soundHostsWork(c), workStays(c), pausesAreShort(c), statusNamesHost(c), oneMessageNamesHost(c))
+	}
+	if got := check(soundCourse()); len(got) > 0 {
+		t.Errorf("a sound course has the violations %q", got)
+	}
+	for want, spoil := range map[string]func(*sickCourse){
+		"started twice":         func(c *sickCourse) { c.record.Ledger[linesPerRun].Note = c.record.Ledger[0].Note },
+		"ran beside":            func(c *sickCourse) { c.record.Ledger[1].Entry = Overlap },
+		"although n2 is sick":   func(c *sickCourse) { c.sick = "n2" },
+		"16 of 18 ticks":        func(c *sickCourse) { dropRuns(c, 40, 42) },
+		"want only n3":          func(c *sickCourse) { c.holder = "n3" },
+		"no tick ran for 26s":   func(c *sickCourse) { dropRuns(c, 1, 13) },
+		"fails: no answer":      func(c *sickCourse) { c.statuses[0].err = errors.New("no answer") },
+		"no problem in status":  func(c *sickCourse) { c.statuses[0].status.Problems[0].Subject = "n12" },
+		"2 messages reported a": func(c *sickCourse) { c.messages[1].state = "problem" },
+	} {
+		c := soundCourse()
+		spoil(&c)
+		if got := check(c); !slices.ContainsFunc(got, func(v suite.Violation) bool { return strings.Contains(v.Text, want) }) {
+			t.Errorf("violations %q, want one with %q", got, want)
+		}
+	}
 }

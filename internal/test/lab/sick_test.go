@@ -90,11 +90,13 @@ func sickCases() []sickCase {
 		{"quorum/oldest-stalls", 3, frequent, "n2", "n1", stall, rhythm{7 * s, 10 * s}, isIgnored},
 		{"quorum/lossy-standby", 3, frequent, "n2", "n3", lossy, rhythm{}, isIgnored},
 		{"quorum/lossy-coordinator", 3, frequent, "n2", "n1", lossy, rhythm{}, isIgnored},
-		{"quorum/holder-mtu-3", 3, frequent, "n2", "n2", small, rhythm{}, isShunned},
-		{"quorum/holder-mtu-5", 5, frequent, "n2", "n2", small, rhythm{}, isShunned},
+
+		// The youngest holder is the worst case: it waits for each older node in turn before its leases lapse.
+		{"quorum/holder-mtu-3", 3, frequent, "n3", "n3", small, rhythm{}, isShunned},
+		{"quorum/holder-mtu-5", 5, frequent, "n5", "n5", small, rhythm{}, isShunned},
 		{"quorum/holder-mtu-oldest", 3, frequent, "n1", "n1", small, rhythm{}, isShunned},
-		{"quorum/holder-udp-3", 3, frequent, "n2", "n2", onlyUDP, rhythm{}, isShunned},
-		{"quorum/holder-udp-5", 5, frequent, "n2", "n2", onlyUDP, rhythm{}, isShunned},
+		{"quorum/holder-udp-3", 3, frequent, "n3", "n3", onlyUDP, rhythm{}, isShunned},
+		{"quorum/holder-udp-5", 5, frequent, "n5", "n5", onlyUDP, rhythm{}, isShunned},
 		{"quorum/holder-udp-oldest", 3, frequent, "n1", "n1", onlyUDP, rhythm{}, isShunned},
 	}
 }
