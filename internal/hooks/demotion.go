@@ -8,6 +8,6 @@ const (
 	// DemotionAfterMove keeps an id from returning at once to the node that it was moved from.
 	DemotionAfterMove = time.Minute
 
-	// DemotionAfterFailure is for a host that has failed with an id, or died twice with it.
+	// DemotionAfterFailure is for a host that has failed with an id, died twice with it, or dropped out twice.
 	DemotionAfterFailure = 10 * time.Minute
 )

@@ -34,7 +34,7 @@ const (
 // Rank is the standing of a node for one id.
 type Rank struct {
 	Priority int64 `json:"priority,omitempty"`
-	Last     bool  `json:"last,omitempty"`   // the node has just given the id up
+	Last     bool  `json:"last,omitempty"`   // the node has just given the id up, or is sick
 	Failed   bool  `json:"failed,omitempty"` // with Last: an earlier process of its host has exited after failures
 	Spread   bool  `json:"spread,omitempty"` // for a holder: the id is spread, and not on probation
 
@@ -111,11 +111,12 @@ type Candidate[T Instant] struct {
 	WaitingSince T
 	ArrivedAt    T // when the node joined, or came back after it was gone
 	Inherited    T // it goes last until then for an earlier process of its host: see InheritedDemotion
+	SickUntil    T // it goes last until then for all ids: see Dropouts
 }
 
 // LastUntil returns when the candidate stops going last, which may be when it began to wait.
 func (c Candidate[T]) LastUntil() T {
-	return max(c.WaitingSince+T(min(c.GoLastFor, longestWait)), c.Inherited)
+	return max(c.WaitingSince+T(min(c.GoLastFor, longestWait)), c.Inherited, c.SickUntil)
 }
 
 // Rank returns the candidate's rank at an instant.

@@ -207,6 +207,9 @@ func (e *evidence) connected(p *Process) availability {
 	for _, o := range e.Outages {
 		if o.affects(p) {
 			spans = spans.without(e.untilReconnected(o))
+			if e.cluster.isServer() && e.cutsOf(p, o.From-1) > 0 { // it waits for a witness
+				spans = spans.without(o.extended(witnessWait))
+			}
 		}
 	}
 	return spans

@@ -14,6 +14,8 @@ type Rule struct {
 	check func(*checker)
 }
 
+const sickRuleName = "a sick host does not hold up the sound hosts"
+
 // Rules are all the rules. Those of safety come first, and so do their violations.
 var Rules = []Rule{
 	{suite.Safety, "never two children, and no tick twice", func(c *checker) { onceRule{c}.check() }},
@@ -31,6 +33,7 @@ var Rules = []Rule{
 	{suite.Waits, "children come and go", func(c *checker) { accountRule{c}.check() }},
 	{suite.Waits, "a process is ready once it can write", func(c *checker) { readyRule{c}.check() }},
 	{suite.Waits, "status says why no process is eligible", func(c *checker) { ineligibleRule{c}.check() }},
+	{suite.Waits, sickRuleName, func(c *checker) { sickRule{c}.check() }},
 }
 
 // Violation is a breach of a rule.
@@ -49,11 +52,22 @@ func (v Violation) classified() suite.Violation {
 	return suite.Rule{Kind: rule.Kind, Name: rule.Name}.Violationf("%s at %s: %s", v.ID, clock(v.At), v.Text)
 }
 
-// Check applies all rules to a journal, or only those of safety if its story is aimed.
+// appliesTo reports whether the rule holds for a journal. Most rules expect that one fault has ended before the next.
+func (r Rule) appliesTo(j *Journal) bool {
+	switch {
+	case r.Kind == suite.Safety:
+		return j.Sickness == nil || !j.Story.Cluster.NoQuorum // both sides of a netsplit then run children
+	case j.Sickness != nil:
+		return r.Name == sickRuleName
+	}
+	return !j.Story.IsAimed
+}
+
+// Check applies the rules to a journal.
 func Check(j *Journal) []Violation {
 	c := &checker{evidence: newEvidence(j)}
 	for i, rule := range Rules {
-		if c.rule = i + 1; rule.Kind == suite.Safety || !j.Story.IsAimed {
+		if c.rule = i + 1; rule.appliesTo(j) {
 			rule.check(c)
 		}
 	}

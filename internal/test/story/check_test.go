@@ -58,6 +58,17 @@ var plantedFaults = []struct {
 	{"a pause of a sound cluster", 9, "all machines work", func(j *Journal, _, _ []*Run) {
 		j.Snapshots[len(j.Snapshots)-1].Pause.Cause = "a waits for its quorum"
 	}},
+	{"work on a sick host", 15, "on the sick host", func(j *Journal, worker, _ []*Run) {
+		plantSickness(j, last(worker).Process.Host)
+	}},
+	{"a worker that waits for a sick host", 15, "does not run", func(j *Journal, worker, _ []*Run) {
+		plantSickness(j, "d")
+		last(worker).To = j.Quiet.To - 3*second
+	}},
+	{"a tick that waits for a sick host", 15, "has not started", func(j *Journal, _, job []*Run) {
+		plantSickness(j, "d")
+		last(job).From += 3 * second
+	}},
 	{"a tick twice", 1, "starts again", func(_ *Journal, _, job []*Run) {
 		job[1].Tick = job[0].Tick
 	}},
@@ -285,6 +296,10 @@ func plantCalls(j *Journal, r *Run, isRecovery ...bool) {
 func plantWarnings(j *Journal, r *Run, isRecovery ...bool) {
 	plantMessages(j, r, isRecovery...)
 	j.Warnings, j.Messages = j.Messages, nil
+}
+
+func plantSickness(j *Journal, host Host) {
+	j.Sickness = &Sickness{Sicken{Host: host}, slices.Repeat([]Span{{j.Quiet.From, j.Quiet.From}}, 3)}
 }
 
 func preferring(host Host) Placement {

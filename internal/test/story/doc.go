@@ -10,6 +10,9 @@
 //	go test ./internal/test/story -run DrawnStories -seed 17 -v    # one story, with its whole journal
 //	go test ./internal/test/story -run DrawnEmbedded -embedded-seeds 500
 //	go test ./internal/test/story -run DrawnCrowd -crowd-seeds 500
+//	go test ./internal/test/story -run DrawnSickStories -sick-seeds 500
+//
+// In the stories of [DrawSick] and [DrawSickEmbedded], the link of one host stays bad until the end.
 //
 // The stories of [DrawCrowd] run on a server with a lowered [Cluster.CrowdSize], so that standbys rest.
 //

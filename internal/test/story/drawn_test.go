@@ -19,6 +19,7 @@ var (
 	seeds         = flag.Uint64("seeds", suite.Seeds()*9/50, "how many stories to draw")
 	aimedSeeds    = flag.Uint64("aimed-seeds", suite.Seeds()/20, "how many stories to draw with aimed faults")
 	crowdSeeds    = flag.Uint64("crowd-seeds", suite.Seeds()/40, "how many stories to draw with standbys that rest")
+	sickSeeds     = flag.Uint64("sick-seeds", suite.Seeds()/50, "how many stories to draw with a sick host on a server")
 	embeddedSeeds = flag.Uint64("embedded-seeds", embeddedSeedCount(), "how many stories to draw for the embedded cluster")
 	firstSeed     = flag.Uint64("first-seed", suite.FirstSeed(), "the seed of the first story")
 	oneSeed       = flag.Uint64("seed", 0, "play only the story of this seed, and log its whole journal")
@@ -55,6 +56,8 @@ func TestDrawnCrowdStories(t *testing.T) {
 }
 
 func TestDrawnEmbeddedStories(t *testing.T) { playSeeds(t, DrawEmbedded, *embeddedSeeds) }
+
+func TestDrawnSickStories(t *testing.T) { playSeeds(t, DrawSick, *sickSeeds) }
 
 // playSeeds returns how many stories of a range of seeds it has played, and in how many a node has rested.
 func playSeeds(t *testing.T, draw func(seed uint64) Story, count uint64) (played, rested int64) {

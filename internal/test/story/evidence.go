@@ -79,6 +79,14 @@ func (e *evidence) deathsOf(host Host) int {
 	return len(kills) + len(outages) + len(expiries)
 }
 
+// mayBeSick reports whether a process may go last at t, and give up its ids, because it alone was cut off twice.
+func (e *evidence) mayBeSick(p *Process, t time.Duration) bool { return e.cutsOf(p, t) >= 2 }
+
+// cutsOf returns how many outages of only one process have begun by t.
+func (e *evidence) cutsOf(p *Process, t time.Duration) int {
+	return len(filter(e.Outages, func(o *Outage) bool { return o.Only == p && o.From <= t }))
+}
+
 // mayBeDeathLoop reports whether enough holders may have died for a crash loop.
 func (e *evidence) mayBeDeathLoop(id string, t time.Duration) bool {
 	deaths := len(filter(e.Processes, func(p *Process) bool { return p.Killed && p.To <= t }))

@@ -50,6 +50,7 @@ type Journal struct {
 	Commands    []*Command
 	Snapshots   []Snapshot // before each event, and at the end
 	Sides       []Side
+	Sickness    *Sickness // nil unless the story has a [Sicken]
 }
 
 // RunsOf returns the runs of an id.
@@ -163,6 +164,12 @@ type Outage struct {
 }
 
 func (o *Outage) affects(p *Process) bool { return o.Only == nil || o.Only == p }
+
+// Sickness is what a [Sicken] has done. Its cuts are not among the outages.
+type Sickness struct {
+	Sicken
+	Cuts []Span // the times in which the link was down
+}
 
 // Rest is the rest that a node in a crowd has stated in one renewal. The node may renew sooner.
 type Rest struct {

@@ -25,6 +25,7 @@ func Play(t *testing.T, s Story) (journal *Journal) {
 	boottime.Simulate()
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{program: s.Program}
+		w.ctx, w.end = context.WithCancel(context.Background())
 		w.journal.Story = s
 		w.backend = newBackend(t, s.Cluster, &w.recorder)
 		defer w.shutDown()
@@ -41,7 +42,10 @@ type world struct {
 	replicas []*supervisor
 	pods     int            // how many replicas rollouts have started
 	marks    sync.Map       // see markOf
-	running  sync.WaitGroup // the supervisors, also those that are no longer listed
+	running  sync.WaitGroup // the supervisors, also those that are no longer listed, and a sickness
+
+	ctx context.Context // ends with the story
+	end context.CancelFunc
 
 	outage, request sync.WaitGroup // see Meanwhile
 
@@ -97,6 +101,7 @@ func (w *world) operate(use func(context.Context, node) error) error {
 }
 
 func (w *world) shutDown() {
+	w.end()
 	for _, r := range w.replicas {
 		r.cancel()
 	}

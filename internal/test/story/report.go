@@ -99,6 +99,12 @@ func (j *Journal) lines() []line {
 	for _, o := range j.Outages {
 		add(o.To, "", "the outage of %s ends", cmp.Or(o.Only.String(), "the cluster"))
 	}
+	if j.Sickness != nil {
+		for _, cut := range j.Sickness.Cuts {
+			add(cut.From, "", "the link of %s is down", j.Sickness.Host)
+			add(cut.To, "", "the link of %s is up", j.Sickness.Host)
+		}
+	}
 	for _, c := range j.Commands {
 		add(c.To, c.ID, "%s returns %v", c.Verb, c.Err)
 	}

@@ -168,7 +168,7 @@ func (c restRule) mayAwaitDeadHeir(child Child, holder *Process, gap Span) bool 
 
 // mayHaveGivenUp reports whether a process may go last at t for another reason than an outage.
 func (c restRule) mayHaveGivenUp(child Child, p *Process, t time.Duration) bool {
-	return c.isTroubled(child.ID) || c.wasAsked(Move, child.ID, Span{0, t}) ||
+	return c.isTroubled(child.ID) || c.wasAsked(Move, child.ID, Span{0, t}) || c.mayBeSick(p, t) ||
 		slices.ContainsFunc(c.Processes, func(other *Process) bool { return other.Host == p.Host && other.Killed }) ||
 		slices.ContainsFunc(c.runs[child.ID], func(r *Run) bool { return r.Process == p && r.Cause == highlander.ErrMoved })
 }

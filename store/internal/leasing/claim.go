@@ -38,8 +38,9 @@ type claim struct {
 	ownEnd       Instant   // when the lease expires; zero while renewals of the session keep extending it
 	began        time.Time // the start time in the id's record; used to find the lease's entry in the history
 	probationEnd Instant
-	pinned       bool   // placement must not move the lease until Unpin
-	movedToken   uint64 // the idValue.Move that was last delivered to the child; 0 if none
+	pinned       bool    // placement must not move the lease until Unpin
+	yieldsUntil  Instant // see claimTable.yieldAll
+	movedToken   uint64  // the token with which the child was last asked to move; 0 if none
 	condition    highlander.Condition
 	conditionAt  Instant // when the condition last changed
 	lastMessage  message
@@ -66,18 +67,19 @@ func (c *claim) pin() bool {
 
 func (c *claim) unpin() { c.pinned = false }
 
-// hasMoveDue reports whether the id's record contains a move request that should now be delivered to the
-// child. An operator's request is always due. A request from placement is due only if the id has an heir and
-// the lease is not pinned.
-func (c *claim) hasMoveDue() bool {
+// hasMoveDue reports whether the child should now be asked to move. An operator's request in the id's record is
+// always due. A request from placement, or the move from a sick node, is due only if the id has an heir and the
+// lease is not pinned.
+func (c *claim) hasMoveDue(now Instant) bool {
 	id := c.id
-	if !id.isMoving() || id.Move == c.movedToken {
+	yields := now < c.yieldsUntil && !id.HeirRank.Last
+	if (!id.isMoving() && !yields) || id.Token == c.movedToken {
 		return false
 	}
 	return id.isMovingByOperator() || (!c.pinned && !isGone(id.heir))
 }
 
-func (c *claim) noteMoveDelivered() { c.movedToken = c.id.Move }
+func (c *claim) noteMoveDelivered() { c.movedToken = c.id.Token }
 
 func (c *claim) nextSave() uint64 {
 	c.saves++

@@ -29,7 +29,8 @@ type contender struct {
 	now          Instant
 	node         string // Config.Name
 	self         *session
-	arrivedAt    Instant // when this node's current session began
+	arrivedAt    Instant // when this node joined, or came back from its last outage
+	sickUntil    Instant // see placement.Dropouts
 	sessions     *sessionTable
 	restingCrowd crowd // the zero value unless this node rests
 }
@@ -37,7 +38,7 @@ type contender struct {
 // candidate describes the first waiting claim of an id in the form that package placement needs.
 func (c contender) candidate(id *idState) placement.Candidate[Instant] {
 	next := id.waiting[0]
-	return placement.Candidate[Instant]{Placement: next.Placement, WaitingSince: next.since, ArrivedAt: c.arrivedAt, Inherited: next.inherited}
+	return placement.Candidate[Instant]{Placement: next.Placement, WaitingSince: next.since, ArrivedAt: c.arrivedAt, Inherited: next.inherited, SickUntil: c.sickUntil}
 }
 
 func (c contender) rank(id *idState) placement.Rank { return c.candidate(id).Rank(c.now) }

@@ -45,7 +45,8 @@
 //     balances the number of ids per node. A spread id is an id for which spreading is enabled.
 //   - round: one pass of spreading over the ids that this node waits for.
 //   - rank: how strongly placement prefers a node for an id (placement.Rank). It is based on the node's
-//     priority. A node that has just given the id up ranks last.
+//     priority. A node that has just given the id up ranks last, and so does a sick node.
+//   - sick: a node that has dropped out twice in a short time, while other nodes stayed connected.
 //   - pinned lease: a lease that placement must not move for now.
 //   - history: the list, in an id's record, of how the id's last leases ended.
 //   - checkpoint: data that the holder of an id saves for later holders.
@@ -81,6 +82,7 @@
 //   - validity: when this node's leases end
 //   - pace: how often to renew, and when to retry a write
 //   - recovery: when the last outage ended, and how long other nodes may need to reconnect
+//   - connection: whether this node alone keeps losing the server, and so is sick
 //   - watch: when to restart a silent watch
 //   - sessionTable: all known sessions, and totals such as the longest TTL and the size of the cluster
 //   - provedDeaths: the other nodes on this host that are proved to be dead

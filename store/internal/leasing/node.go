@@ -27,11 +27,12 @@ type Node struct {
 	closing   bool
 
 	// This node's session, and its connection to the server.
-	own      ownSession
-	validity validity
-	pace     pace
-	recovery recovery
-	watch    watch
+	own        ownSession
+	validity   validity
+	pace       pace
+	recovery   recovery
+	watch      watch
+	connection connection
 
 	// This node's view of the cluster.
 	sessions   sessionTable
@@ -56,20 +57,21 @@ func New(config Config, now Instant, timeOfDay time.Time) *Node {
 	config.RenewInterval = cmp.Or(config.RenewInterval, DefaultRenewInterval(config.TTL))
 	config.CrowdSize = cmp.Or(config.CrowdSize, DefaultCrowdSize)
 	return &Node{
-		clock:     clock{now: now, zero: timeOfDay.Add(-now.Sub(0))},
-		config:    config,
-		startedAt: timeOfDay,
-		own:       ownSession{config: config},
-		validity:  validity{ttl: config.TTL, rideOut: config.RideOut},
-		pace:      pace{ttl: config.TTL, holderInterval: config.RenewInterval},
-		recovery:  recovery{ttl: config.TTL},
-		watch:     newWatch(config.TTL, now),
-		sessions:  newSessionTable(config),
-		deaths:    provedDeaths{},
-		ids:       idTable{},
-		pause:     pause{ownKey: config.Key},
-		claims:    newClaimTable(config.Name),
-		spreading: newSpreading(config.Name, config.TTL),
+		clock:      clock{now: now, zero: timeOfDay.Add(-now.Sub(0))},
+		config:     config,
+		startedAt:  timeOfDay,
+		own:        ownSession{config: config},
+		validity:   validity{ttl: config.TTL, rideOut: config.RideOut},
+		pace:       pace{ttl: config.TTL, holderInterval: config.RenewInterval},
+		recovery:   recovery{ttl: config.TTL},
+		connection: connection{ttl: config.TTL},
+		watch:      newWatch(config.TTL, now),
+		sessions:   newSessionTable(config),
+		deaths:     provedDeaths{},
+		ids:        idTable{},
+		pause:      pause{ownKey: config.Key},
+		claims:     newClaimTable(config.Name),
+		spreading:  newSpreading(config.Name, config.TTL),
 	}
 }
 
@@ -94,6 +96,7 @@ func (n *Node) Ready() Ready {
 
 	if n.watch.synced && n.HasSession() {
 		next = min(next, n.rideOut())
+		next = min(next, n.checkConnection())
 		n.replaceOwnSession()
 		n.forgetDeletedSessions()
 		turnsChanged, outageEnded := n.sessions.takeTurnsChanged(n.IsResting()), n.recovery.takeOutageEnded()

@@ -163,7 +163,7 @@ func (n *Node) renewLease(id *idState) Instant {
 func (n *Node) deliverMove(id *idState) Instant {
 	c := id.lease
 	switch pausedUntil := max(n.pause.until, id.pausedUntil); {
-	case !c.hasMoveDue():
+	case !c.hasMoveDue(n.now):
 	case n.now < pausedUntil:
 		return pausedUntil
 	case !isGone(id.heir) && id.heir.RollCall.Until != 0:

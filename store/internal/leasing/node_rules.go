@@ -124,6 +124,9 @@ func (n *Node) beginOrRelease(id *idState) Instant {
 // A node that has rested also waits until it has renewed as a holder. Its connection may be a stopgap to a
 // former primary, and its store logs in again before it sends that renewal.
 func (n *Node) begin(id *idState) Instant {
+	if n.now < n.connection.verdictAt {
+		return n.connection.verdictAt
+	}
 	if n.own.current.announcesRest() || !n.validity.mayBegin(id.waiting[0].StopWithin, n.now) {
 		n.agenda.awaitRenewal(id)
 		return Never
@@ -140,6 +143,9 @@ func (n *Node) release(id *idState) Instant {
 	// Skip an unresponsive heir, which may be dead. Also skip the heir if this node has lost the lease, for
 	// example in an outage, and placement prefers that this node take the id again.
 	regains := len(id.waiting) > 0 && n.contender().regains(id)
+	if regains && n.now < n.connection.verdictAt {
+		return n.connection.verdictAt
+	}
 	toHeir := n.sessions.isResponsive(id.heir, n.now) && !regains
 	return n.writeID(id, writeAt(n.now, n.holding().released(id, toHeir)))
 }
@@ -249,5 +255,13 @@ func (n *Node) holding() holding {
 }
 
 func (n *Node) contender() contender {
-	return contender{now: n.now, node: n.config.Name, self: n.own.current, arrivedAt: n.own.beganAt, sessions: &n.sessions, restingCrowd: n.restingCrowd()}
+	return contender{
+		now:          n.now,
+		node:         n.config.Name,
+		self:         n.own.current,
+		arrivedAt:    max(n.own.beganAt, n.recovery.returnedAt(n.now)),
+		sickUntil:    n.connection.dropouts.LastUntil(),
+		sessions:     &n.sessions,
+		restingCrowd: n.restingCrowd(),
+	}
 }

@@ -48,6 +48,24 @@ func (n *Node) replaceOwnSession() {
 // so this node then abandons the session at the normal time.
 func (n *Node) ownSessionEnd() Instant { return n.validity.end().Add(restOf(n.own.current)) }
 
+// checkConnection notices an outage that costs this node a lease (rule Drop out). Call it before the lease is lost
+// or the session is replaced. It returns the time of the next check.
+func (n *Node) checkConnection() Instant {
+	if !n.connection.isUp {
+		return Never
+	}
+	end := n.ownSessionEnd()
+	at := n.claims.firstStopAt(end)
+	if hasChild := at < stopAt(end, 0); !hasChild {
+		at = stopAt(end, standbyStopWithin(n.config.TTL))
+	}
+	if n.now < at && !n.own.current.Ended {
+		return at
+	}
+	n.connection.noteOutage(n.validity.renewedAt, &n.sessions, n.now)
+	return Never
+}
+
 func (n *Node) writeOwnSession() Instant {
 	if n.closing {
 		return n.endOwnSession()
@@ -77,6 +95,10 @@ func (n *Node) renew() Instant {
 	if !n.IsResting() {
 		value.RollCall = n.pause.announcedRollCall(n.clock)
 	}
+	if _, isRetry := n.validity.awaitsRenewal(); isRetry || n.now.Sub(n.validity.renewedAt) > idleWatchTimeout(n.config.TTL) {
+		n.connection.noteUnsteady()
+	}
+	value.Steady = n.connection.announcedSteady(n.clock)
 	value.announceRest(n.restingCrowd().rest())
 	n.own.noteSent(value)
 	n.validity.noteSent(value.Beat, n.now)

@@ -105,6 +105,10 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 		n.confirmRenewal(s.Beat)
 	case s.Beat > before.Beat:
 		n.noteRenewalOfOther()
+		if isSick := n.connection.observe(s, n.now); isSick {
+			n.claims.yieldAll(n.connection.dropouts.LastUntil())
+			n.agenda.markAll(n.ids)
+		}
 	}
 }
 
@@ -118,6 +122,7 @@ func (n *Node) confirmRenewal(beat uint64) {
 	}
 	n.pace.noteRenewal(latency)
 	n.recovery.noteRenewal(n.now)
+	n.connection.noteRenewal(latency, n.watch.delay, n.clock)
 	n.agenda.noteRenewal()
 	n.ready.Renewed = true
 
@@ -156,6 +161,7 @@ func (n *Node) handleWatchStart(changes Changes) {
 		n.lastAwake.at = n.now
 	}
 	n.watch.noteStart(n.now, changes.Delay, changes.Process)
+	n.connection.noteUnsteady()
 	n.tokenFloor = max(n.tokenFloor, changes.TokenFloor)
 	n.pause.extend(n.watchPauseEnd())
 	n.own.retryBy(n.now) // the server is reachable again, so retry an unconfirmed renewal now

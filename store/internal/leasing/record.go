@@ -85,6 +85,10 @@ type sessionValue struct {
 	// write nor read it.
 	Crowd crowdValue `json:"crowd,omitzero"`
 
+	// Steady is the Unix time in milliseconds since which the server has confirmed all renewals of the owner
+	// promptly, or zero (rule Drop out). Releases up to 0.8 neither write nor read it.
+	Steady int64 `json:"steady,omitempty"`
+
 	unknown unknownFields
 }
 

@@ -69,6 +69,14 @@ func (r *recovery) steadySince(now Instant) (since Instant, isSteady bool) {
 	return r.steadyAt, r.confirmedAt != 0 && now.Sub(r.confirmedAt) <= r.ttl/2
 }
 
+// returnedAt returns when this node came back from its last outage, or now if the outage has not ended.
+func (r *recovery) returnedAt(now Instant) Instant {
+	if _, isSteady := r.steadySince(now); !isSteady {
+		return now
+	}
+	return r.outageEndedAt
+}
+
 // isRecent reports whether an outage ended less than a TTL ago.
 func (r *recovery) isRecent(now Instant) bool {
 	return r.outageEndedAt != 0 && now.Sub(r.outageEndedAt) < r.ttl

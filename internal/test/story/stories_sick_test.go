@@ -1,0 +1,173 @@
+package story
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"highlander"
+	"highlander/internal/connect/servererr"
+)
+
+var (
+	prefersA   = Placement{Priority: map[Host]int{"a": 10, "b": 5}}
+	returnsToA = Placement{Priority: prefersA.Priority, Preempt: map[Host]time.Duration{"a": 10 * second}}
+
+	// The jobs of a crontab lose their leases in these cuts, but its name does not.
+	shortCuts = Sicken{Host: "a", Link: Flaps, Down: 8 * second, Up: 12 * second}
+	twoCuts   = Sicken{Host: "a", Link: Flaps, Down: 8 * second, Up: 12 * second, Times: 2}
+
+	backups = &Crontab{Lines: []Line{{Job: Job{Child: Child{ID: "backup"}, Every: 30 * second, Takes: 25 * second}}}}
+)
+
+func placedWorker(p Placement) Program {
+	return Program{Workers: []Worker{{Child: Child{ID: "worker", Placement: p}}}}
+}
+
+func sickFrom30s(p Program, sickness Sicken, quiet time.Duration) Story {
+	return Story{Program: p, Replicas: replicasOn("a", "b", "c"), Events: []Event{{After: 30 * second, Action: sickness}}, Quiet: quiet}
+}
+
+func TestCrontabLeavesASickHost(t *testing.T) {
+	playOn(t, servers, sickFrom30s(Program{Crontab: backups}, shortCuts, 3*minute), func(t *testing.T, j *Journal) {
+		if stopped := filter(j.Runs, func(r *Run) bool { return r.Ending == Stopped }); len(stopped) > 2 {
+			t.Errorf("%d backups are interrupted, want at most 2", len(stopped))
+		}
+	})
+}
+
+func TestPreferredWorkerLeavesASickHostAtItsSecondLoss(t *testing.T) {
+	playOn(t, servers, sickFrom30s(placedWorker(prefersA), shortCuts, 2*minute), func(t *testing.T, j *Journal) {
+		expectHosts(t, j, "worker", "aab")
+	})
+}
+
+// The link is back before the standby has renewed again, and so before a knows that only it was cut off.
+func TestWorkDoesNotResumeOnAHostThatIsAboutToGoLast(t *testing.T) {
+	s := sickFrom30s(placedWorker(prefersA), Sicken{Host: "a", Link: Flaps, Down: 6700 * ms, Up: 12 * second}, minute)
+	s.Replicas = replicasOn("a", "b")
+	playOn(t, servers, s, func(t *testing.T, j *Journal) { expectHosts(t, j, "worker", "aab") })
+}
+
+func TestHostThatStaysSickDoesNotPreemptAgain(t *testing.T) {
+	longCuts := Sicken{Host: "a", Link: Flaps, Down: 15 * second, Up: 25 * second}
+	playOn(t, []Kind{Notifying}, sickFrom30s(placedWorker(returnsToA), longCuts, failedLastTime+3*minute), func(t *testing.T, j *Journal) {
+		expectHosts(t, j, "worker", "abac") // b still goes last after its move
+	})
+}
+
+func TestPreemptionIsCountedFromTheReturnOfTheNode(t *testing.T) {
+	oneCut := Sicken{Host: "a", Link: Flaps, Down: 15 * second, Times: 1}
+	playOn(t, servers, sickFrom30s(placedWorker(returnsToA), oneCut, minute), func(t *testing.T, j *Journal) {
+		expectHosts(t, j, "worker", "aba")
+		if after := last(j.Runs).From - j.Sickness.Cuts[0].To; after < 10*second || after > 10*second+2*handOverTime {
+			t.Errorf("the worker returns %v after the link, want 10s", after)
+		}
+	})
+}
+
+func TestRecoveredHostGetsItsWorkBack(t *testing.T) {
+	playOn(t, []Kind{Notifying}, sickFrom30s(placedWorker(returnsToA), twoCuts, failedLastTime+minute), func(t *testing.T, j *Journal) {
+		expectHosts(t, j, "worker", "aaba")
+		if after := last(j.Runs).From - last(j.Sickness.Cuts).To; after < failedLastTime {
+			t.Errorf("the worker returns %v after the last cut, want %v", after, failedLastTime)
+		}
+	})
+}
+
+func TestLeasesThatAreLostInOneOutageAreOneLoss(t *testing.T) {
+	p := placedWorker(prefersA)
+	p.Workers = append(p.Workers, Worker{Child: Child{ID: "quick", Placement: prefersA, Shutdown: 3 * second}})
+	oneCut := Sicken{Host: "a", Link: NoRequests, Down: 10 * second, Times: 1}
+	playOn(t, servers, sickFrom30s(p, oneCut, minute), func(t *testing.T, j *Journal) {
+		expectHosts(t, j, "worker", "aa")
+		expectHosts(t, j, "quick", "aa")
+	})
+}
+
+func TestCutsThatCostNoLeaseMoveNothing(t *testing.T) {
+	p := placedWorker(prefersA)
+	p.Workers[0].Shutdown = second
+	playOn(t, servers, sickFrom30s(p, twoCuts, minute), func(t *testing.T, j *Journal) { expectHosts(t, j, "worker", "a") })
+}
+
+func TestSickStandbyIsPassedOver(t *testing.T) {
+	sickStandby := shortCuts
+	sickStandby.Host = "b"
+	s := sickFrom30s(placedWorker(prefersA), sickStandby, minute)
+	s.Events = append(s.Events, Event{After: 75 * second, Action: Leave{}})
+	playOn(t, servers, s, func(t *testing.T, j *Journal) { expectHosts(t, j, "worker", "ac") })
+}
+
+func TestSickHostLetsARunEndBeforeItGivesUpTheJob(t *testing.T) {
+	p := placedWorker(prefersA)
+	p.Jobs = []Job{{Child: Child{ID: "job", Placement: prefersA, Shutdown: second}, Every: minute, Takes: 40 * second}}
+	s := sickFrom30s(p, twoCuts, 80*second)
+	s.Events[0].After = 50 * second
+	playOn(t, servers, s, func(t *testing.T, j *Journal) {
+		expectHosts(t, j, "job", "ab")
+		if r := j.RunsOf("job")[0]; r.Ending != Returned {
+			t.Errorf("the run on the sick host has %s", r.Ending)
+		}
+	})
+}
+
+func TestSickHostWorksIfNoOtherCan(t *testing.T) {
+	ineligible := Worker{Child: Child{ID: "worker", Ineligible: []Host{"b"}}}
+	failing := Worker{Child: Child{ID: "worker", Fault: Fault{Symptom: Fails, After: 100 * ms, Hosts: []Host{"b"}}}, Backoff: 10 * second}
+	for name, worker := range map[string]Worker{"ineligible": ineligible, "failing": failing} {
+		t.Run(name, func(t *testing.T) {
+			// The job lets b join the cluster in any case, so that b sees the cuts of a.
+			s := sickFrom30s(Program{Workers: []Worker{worker}, Jobs: []Job{{Child: Child{ID: "job"}, Every: minute}}}, twoCuts, 2*minute)
+			s.Replicas = replicasOn("a", "b")
+			playOn(t, servers, s, func(t *testing.T, j *Journal) {
+				if r := last(j.RunsOf("worker")); r.Process.Host != "a" || r.From > last(j.Sickness.Cuts).To+5*second {
+					t.Errorf("the last run has started on %v at %s", r.Process, clock(r.From))
+				}
+			})
+		})
+	}
+}
+
+func TestSickHostDoesNotGiveAnIDToAHostOnWhichItHasFailed(t *testing.T) {
+	p := placedWorker(prefersA)
+	p.Workers = append(p.Workers, Worker{Backoff: 10 * second, Child: Child{
+		ID:        "picky",
+		Shutdown:  second, // it survives the cuts
+		Placement: Placement{Priority: map[Host]int{"b": 1}, Preempt: map[Host]time.Duration{"b": second}},
+		Fault:     Fault{Symptom: Fails, After: 100 * ms, Hosts: []Host{"b"}},
+	}})
+	s := sickFrom30s(p, twoCuts, minute)
+	s.Replicas = replicasOn("a", "b")
+	playOn(t, servers, s, func(t *testing.T, j *Journal) {
+		expectHosts(t, j, "worker", "aab")
+		if r := last(j.RunsOf("picky")); r.From > j.Sickness.Cuts[0].From {
+			t.Errorf("picky starts again at %s", clock(r.From))
+		}
+	})
+}
+
+func TestRepeatedOutagesOfTheServerMoveNothing(t *testing.T) {
+	for name, outage := range map[string]func(time.Duration) Action{
+		"hang":        func(d time.Duration) Action { return Hang{d} },
+		"refuse":      func(d time.Duration) Action { return Refuse{d} },
+		"block":       func(d time.Duration) Action { return Block{d, servererr.Slow} },
+		"switch-over": func(d time.Duration) Action { return SwitchOver{d} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := Story{Program: placedWorker(prefersA), Replicas: replicasOn("a", "b", "c"), Quiet: 30 * second}
+			s.Program.Crontab = backups
+			for _, length := range []time.Duration{7 * second, 8 * second, 9 * second} {
+				s.Events = append(s.Events, Event{After: 20 * second, Action: outage(length)})
+			}
+			playOn(t, servers, s, func(t *testing.T, j *Journal) {
+				expectHosts(t, j, "worker", "aaaa")
+				isMoved := func(r *Run) bool { return r.Cause == highlander.ErrMoved }
+				if on := hostsOf(j.Runs); strings.Trim(on, "a") != "" || slices.ContainsFunc(j.Runs, isMoved) {
+					t.Errorf("the work has run on %q", on)
+				}
+			})
+		})
+	}
+}
