@@ -67,10 +67,17 @@ func (e *entry) awaitsHolderClaims() bool {
 
 // rankHolders resolves a conflict between the holders of the id. It returns the holder that keeps the id, or
 // nil if the id is free, and the holders that lose it. The holder from the group with more hosts wins. If the
-// groups are equally large, the older lease wins (rule Conflict).
+// groups are equally large, the older lease wins, unless neither holder is in a group (rule Conflict).
 func (e *entry) rankHolders(groupSizes map[string]int) (winner *claim, losers []*claim) {
 	beats := func(a, b *claim) bool {
-		return cmp.Or(groupSizes[b.peer.group]-groupSizes[a.peer.group], cmp.Compare(a.Won, b.Won), compareAge(a, b)) < 0
+		sizeA, sizeB := groupSizes[a.peer.group], groupSizes[b.peer.group]
+		byStart := cmp.Compare(a.Won, b.Won)
+		if sizeA == 0 && sizeB == 0 {
+			// Both holders have stalled, and the newer lease has replaced the older one. If the older lease won, its
+			// child could restart while the other child is still stopping.
+			byStart = -byStart
+		}
+		return cmp.Or(sizeB-sizeA, byStart, compareAge(a, b)) < 0
 	}
 	for _, c := range e.claims {
 		switch {

@@ -191,6 +191,24 @@ func TestGrantFromBeforeAStallIsVoidIfTheNodeWasGivenUp(t *testing.T) {
 	}
 }
 
+// The successor has no other node that could put it back into a group after its own stall.
+func TestSuccessorKeepsTheIDThoughItHasStalledToo(t *testing.T) {
+	for first, name := range []string{"coordinator", "follower"} {
+		t.Run(name, func(t *testing.T) {
+			s, nodes := patientCluster(t, 2)
+			replaced, successor := nodes[first], nodes[1-first]
+			s.wantInTurn(replaced, successor)
+			replaced.frozen = true
+			s.pass(2 * patience)
+			s.stall(successor, sec)
+
+			replaced.wake()
+			s.pass(10 * sec)
+			s.runsOn(successor)
+		})
+	}
+}
+
 // stall lets a process run only for an instant every two seconds.
 func (s *scenario) stall(p *process, long time.Duration) {
 	for end := s.now + long; s.now < end; {
