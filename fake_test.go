@@ -169,6 +169,7 @@ type fakeLease struct {
 	token   uint64
 	err     error
 	expires time.Duration // on the boot clock; zero: not known
+	doubt   chan struct{} // closed when the lease is confirmed; nil without a stall
 }
 
 // renew moves the end of the lease to expiresIn from now.

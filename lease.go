@@ -134,6 +134,17 @@ func (c childLease) SetStuck(err error) { c.held.setStuck(c.info.Node, err) }
 
 func (c childLease) SetTrial(isTry func() bool) { c.held.isTry.Store(&isTry) }
 
+func (c childLease) ConfirmLease(ctx context.Context) bool {
+	if c.held.confirm(ctx) {
+		return true
+	}
+	select {
+	case <-ctx.Done():
+	case <-c.held.givenUp: // ctx may be detached from the child's
+	}
+	return false
+}
+
 // FromContext returns the lease that the child runs under, given the context
 // of its Serve or one derived from it. It reports false outside of a child. In
 // nested singletons it is the lease of the innermost.
@@ -162,7 +173,8 @@ type held struct {
 	lease Lease
 	since time.Time
 
-	moving chan struct{} // has an element when another node is to have the lease
+	moving  chan struct{} // has an element when another node is to have the lease
+	givenUp chan struct{} // closed when the singleton has let go of the lease
 
 	reason    Reason        // why the child does not run, for the release; empty if it runs or was shut down
 	goLastFor time.Duration // after a failure, if the usual time is too short
@@ -172,6 +184,12 @@ type held struct {
 	mu        sync.Mutex // guards what follows, as a job reports its runs from its own goroutine
 	condition Condition  // as the cluster knows it
 	series    failureSeries
+}
+
+// confirm waits until the lease is not in doubt: see [hooks.Confirmer].
+func (h *held) confirm(ctx context.Context) bool {
+	lease, ok := h.lease.(hooks.Confirmer)
+	return !ok || lease.Confirm(ctx)
 }
 
 // askToMove requests a hand-over. A child that is done does not move.

@@ -217,6 +217,7 @@ func (l *life) releaseBeforeReturn() error {
 // letGo forgets a lease that was released.
 func (l *life) letGo() {
 	l.lastSeries = *l.held.snapshot()
+	close(l.held.givenUp)
 	l.held = nil
 	localLeases.remove(l.localID())
 	l.show(Stopping, nil)

@@ -59,7 +59,7 @@ func (l *life) waiting() step {
 	default:
 		return l.end(fmt.Errorf("highlander: child %q: acquire the lease: %w", l.spec.ID, err))
 	}
-	h.lease, h.since = lease, time.Now()
+	h.lease, h.since, h.givenUp = lease, time.Now(), make(chan struct{})
 	l.held = h
 	localLeases.add(l.localID())
 	l.inheritFailure()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"highlander/internal/base/async"
+	"highlander/internal/hooks"
 )
 
 // supervision is one call of Supervisor.Serve. The goroutine of that call owns all fields.
@@ -222,6 +223,9 @@ func (s *supervision) resumePaused() {
 		}
 	}
 	slices.SortFunc(due, bySlotPosition)
+	if len(due) > 0 {
+		hooks.ConfirmLease(s.ctx) // if that fails, ctx has ended, or was detached to outlive the lease
+	}
 	s.start(due...)
 }
 

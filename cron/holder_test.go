@@ -71,6 +71,55 @@ func TestAttemptDoesNotStartIfTheLeaseExpiresDuringItsSave(t *testing.T) {
 	})
 }
 
+// doubtingCluster has leases whose Confirm waits until the lease ends, once stalled is set.
+type doubtingCluster struct {
+	highlander.Cluster
+	stalled *atomic.Bool
+}
+
+type doubtedLease struct {
+	highlander.Lease
+	highlander.Checkpointer
+	stalled *atomic.Bool
+}
+
+func (c doubtingCluster) Acquire(ctx context.Context, id string, opts highlander.AcquireOptions) (highlander.Lease, error) {
+	lease, err := c.Cluster.Acquire(ctx, id, opts)
+	if err != nil {
+		return nil, err
+	}
+	return doubtedLease{lease, lease.(highlander.Checkpointer), c.stalled}, nil
+}
+
+func (l doubtedLease) Confirm(ctx context.Context) bool {
+	if !l.stalled.Load() {
+		return true
+	}
+	select {
+	case <-l.Done():
+	case <-ctx.Done():
+	}
+	return false
+}
+
+// The answer to a save may be older than the stall, so it does not confirm the lease.
+func TestAttemptDoesNotStartUnderAnUnconfirmedLease(t *testing.T) {
+	inWorld(t, func(w *world) {
+		var stalled atomic.Bool
+		w.open = func(name string) highlander.Cluster { return doubtingCluster{w.Node(name), &stalled} }
+		w.serve("a", Job{})
+		w.until("1h30m")
+		stalled.Store(true)
+		w.until("2h30m")
+
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if len(w.starts) != 1 {
+			t.Errorf("the starts are %q, want only the one before the stall", w.starts)
+		}
+	})
+}
+
 func TestRunIsToldOfALostLeaseThatASaveNoticesFirst(t *testing.T) {
 	inWorld(t, func(w *world) {
 		var lapsed atomic.Bool

@@ -22,6 +22,7 @@ type agent struct {
 	checks        map[string]*check // that are running, by the name of the node
 	lifeline      lifeline
 	starvation    *starvation
+	stalls        *stalls
 	slowReminders map[string]*reminder // by the name of the node
 	sideLog       sideLog
 	turnBegan     time.Duration // when the last turn began
@@ -69,6 +70,7 @@ func newAgent(c *Cluster, self coordinator.Peer) *agent {
 		c: c, node: coordinator.New(self, now, c.cfg.peerTimeout), turnBegan: now, turnEnded: now,
 		leases: map[uint64]*clusterLease{}, links: map[coordinator.Stream]*link{}, checks: map[string]*check{},
 		results:    map[uint64]chan<- coordinator.Result{},
+		stalls:     newStalls(c.cfg.peerTimeout/4, now),
 		starvation: &starvation{log: c.log, patience: c.cfg.Patience, running: &c.running}, slowReminders: map[string]*reminder{},
 		quit: make(chan struct{}), stopped: make(chan struct{}), wake: make(chan struct{}, 1),
 	}
@@ -101,8 +103,9 @@ func (a *agent) run() {
 }
 
 // turn runs all inputs. A long pause since the last turn is a stall: the process was frozen or
-// starved. A long turn counts only as starvation, because recovering from a stall takes work, and
-// could make the next turn long, too.
+// starved. For the protocol, a long turn counts only as starvation, because recovering from a stall
+// takes work, and could make the next turn long, too. But the other nodes do not wait beyond the
+// patience, wherever the process was frozen.
 func (a *agent) turn() {
 	// Take the inputs before reading the time. A message that is dated before its arrival would push the cluster's
 	// clock ahead, and a ping would seem to be answered earlier than it was (rule Last contact).
@@ -114,6 +117,10 @@ func (a *agent) turn() {
 	now := boottime.Now()
 	lastTurn, pause := a.turnEnded-a.turnBegan, now-a.turnEnded
 	a.turnBegan = now
+	a.stalls.noteTurn(now)
+	if lastTurn+pause >= max(a.c.cfg.Patience, a.c.cfg.peerTimeout/2) {
+		pause += lastTurn
+	}
 
 	a.node.Advance(now)
 	a.node.Idled(pause)

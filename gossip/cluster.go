@@ -184,6 +184,7 @@ func open(cfg Config) (opened *Cluster, err error) {
 	cfg.logIfLocal(c.log)
 	c.folder.start(c.agent)
 	go c.agent.run()
+	c.running.Go(func() { c.agent.confirmAfterStalls(c.ctx) })
 	c.running.Go(func() { c.keys.watch(c.ctx) })
 	return c, nil
 }
@@ -290,7 +291,10 @@ func (c *Cluster) Acquire(ctx context.Context, id string, opts highlander.Acquir
 		return nil, context.Cause(ctx)
 	}
 	opts.StopWithin = min(opts.StopWithin, maxStopWithin)
-	l := &clusterLease{agent: c.agent, granted: make(chan struct{}), Ending: hooks.NewEnding(), onMove: opts.OnMove, stopWithin: opts.StopWithin}
+	l := &clusterLease{
+		agent: c.agent, id: id, granted: make(chan struct{}), Ending: hooks.NewEnding(),
+		onMove: opts.OnMove, stopWithin: opts.StopWithin,
+	}
 	if !c.agent.do(func() {
 		l.number = c.agent.node.AcquireWith(id, opts)
 		c.agent.leases[l.number] = l

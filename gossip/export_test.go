@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"time"
 
+	"highlander"
 	"highlander/gossip/internal/coordinator"
 )
 
@@ -136,3 +137,18 @@ func (c *Cluster) Clock() time.Time { return time.Unix(0, c.agent.clock()) }
 func (c *Cluster) SetClock(to time.Time) {
 	c.agent.do(func() { c.agent.node.Heard(c.agent.state().self, to.UnixNano()) })
 }
+
+// Stall blocks the agent of c until wake is called. For the leases of c, the stall lasts an hour longer.
+func (c *Cluster) Stall() (wake func()) {
+	blocked, woken := make(chan struct{}), make(chan struct{})
+	c.agent.post(func() {
+		c.agent.stalls.turnAt.Add(-int64(time.Hour))
+		close(blocked)
+		<-woken
+	})
+	<-blocked
+	return func() { close(woken) }
+}
+
+// IsInDoubt reports whether a start under the lease would have to wait for the coordinator.
+func IsInDoubt(l highlander.Lease) bool { return l.(*clusterLease).isInDoubt() }

@@ -21,6 +21,7 @@ const messageBuffer = 8
 type clusterLease struct {
 	hooks.Ending
 	agent   *agent
+	id      string
 	number  uint64 // of the claim; only the agent's goroutine uses it
 	token   atomic.Uint64
 	granted chan struct{}
@@ -28,6 +29,8 @@ type clusterLease struct {
 
 	stopWithin time.Duration
 	endedAt    atomic.Int64 // boottime.Now at which the time to stop began; zero while the lease lasts
+
+	confirmedAt atomic.Int64 // boottime.Now at which the coordinator granted or last confirmed the lease
 
 	inheritedFailure *highlander.Failure // set before granted is closed
 	wasForgotten     bool                // likewise
@@ -41,6 +44,7 @@ var (
 	_ highlander.Lease           = (*clusterLease)(nil)
 	_ highlander.Checkpointer    = (*clusterLease)(nil)
 	_ hooks.JobLease             = (*clusterLease)(nil)
+	_ hooks.Confirmer            = (*clusterLease)(nil)
 	_ highlander.ConditionSetter = (*clusterLease)(nil)
 	_ highlander.MessageReceiver = (*clusterLease)(nil)
 )
@@ -66,6 +70,7 @@ func (l *clusterLease) grant(c coordinator.Claim) {
 	if l.token.Swap(c.Token) == 0 {
 		l.inheritedFailure = c.Condition.Failure
 		l.wasForgotten = c.WasForgotten
+		l.confirmedAt.Store(int64(l.agent.turnBegan))
 		close(l.granted)
 	}
 }

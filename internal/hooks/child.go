@@ -47,6 +47,9 @@ type Holder interface {
 	// SetTrial has the singleton ask isTry at each further failure during this lease. The failure of a
 	// try is shown, but does not count towards a crash loop, since the old release goes on working.
 	SetTrial(isTry func() bool)
+
+	// ConfirmLease implements the function [ConfirmLease]. It may be called concurrently.
+	ConfirmLease(ctx context.Context) bool
 }
 
 type holderKey struct{}
@@ -68,4 +71,12 @@ func SetStuck(ctx context.Context, err error) {
 	if h := HolderOf(ctx); h != nil {
 		h.SetStuck(err)
 	}
+}
+
+// ConfirmLease is [Confirmer.Confirm] for the lease of the child that has ctx. A child calls it before it starts
+// work by itself. If the lease is lost, ConfirmLease returns false only when ctx has ended, or the singleton has
+// given the lease up. Outside of a child it returns true.
+func ConfirmLease(ctx context.Context) bool {
+	h := HolderOf(ctx)
+	return h == nil || h.ConfirmLease(ctx)
 }

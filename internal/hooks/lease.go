@@ -25,6 +25,15 @@ func IsHeld(lease Lifetime) bool {
 	}
 }
 
+// Confirmer is the optional interface of a lease that another node can take over while this node is stalled,
+// without a deadline that would show it.
+type Confirmer interface {
+	// Confirm reports whether something may start under the lease. It returns true at once, unless this node has
+	// stalled since the cluster last confirmed the lease. It then waits for a new confirmation, and returns false
+	// if the lease or ctx ends first. It may be called concurrently.
+	Confirm(ctx context.Context) bool
+}
+
 // Pinner keeps a lease from moving for a time.
 type Pinner interface {
 	// Pin keeps placement from moving the lease until Unpin; an operator still can. It reports

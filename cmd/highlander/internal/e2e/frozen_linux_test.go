@@ -73,6 +73,32 @@ func TestCommandOfAFrozenHighlanderIsKilledBeforeAnotherStarts(t *testing.T) {
 	mustNotOverlap(t, append(others, first)...)
 }
 
+// The successor is frozen while the first holder wakes, so the first holder cannot hear of it before
+// the second stall. That stall would use up any wait of a fixed length.
+func TestHolderThatStallsTwiceStartsNoSecondCommand(t *testing.T) {
+	t.Parallel()
+	lock := filepath.Join(t.TempDir(), "lock")
+	urls := clusterURLs(t, 2)
+	first := startLocked(t, urls[0]+"&expect=1", lock)
+	first.stdout.next("runs on")
+	second := startLocked(t, urls[1]+"&"+longPatience, lock, guardMayStall)
+	second.stderr.next("another node holds the id")
+
+	must(t, servers.Freeze(first.cmd.Process.Pid))
+	second.stdout.next("runs on")
+	must(t, servers.Freeze(second.cmd.Process.Pid)) // its patience keeps its command alive
+	thaw(t, first.cmd.Process.Pid)
+	first.stderr.next("highlander was frozen")
+	must(t, servers.Freeze(first.cmd.Process.Pid))
+	time.Sleep(5 * time.Second) // the duration of the fault
+	thaw(t, first.cmd.Process.Pid)
+	time.Sleep(500 * time.Millisecond) // time for a wrong start
+
+	thaw(t, second.cmd.Process.Pid)
+	first.stderr.next("lease lost")
+	mustNotOverlap(t, first, second)
+}
+
 // Nobody is left who could kill the command: it lives on beside the next one.
 // What protects then is the token, and the first that gets to run kills it.
 func TestWithHighlanderAndGuardFrozenOnlyTheTokenProtects(t *testing.T) {

@@ -225,7 +225,7 @@ func TestStoppedHighlanderThatIsAloneRunsItsCommandAgain(t *testing.T) {
 			pulse.stops()
 			<-deadline
 			p.signal(syscall.SIGCONT)
-			p.stderr.next("highlander was frozen") // and waits: another node might have taken over
+			p.stderr.next("highlander was frozen")
 			p.stdout.next("up")
 		})
 	}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/cmd/highlander/internal/node"
 	"highlander/internal/base/retry"
 	"highlander/internal/hooks"
 	"highlander/internal/sys/boottime"
@@ -46,9 +47,6 @@ var errFrozen = errors.New("highlander was frozen")
 type Elector struct {
 	// Deadline returns the time before which no other node starts, even if this one freezes now.
 	Deadline func(highlander.LeaseInfo) time.Time
-
-	// AfterFreeze is how long this node needs after a freeze to learn whether it has lost the lease.
-	AfterFreeze time.Duration
 
 	// Lead is called when this node begins to say yes. It must return when its context ends.
 	Lead func(context.Context)
@@ -80,7 +78,7 @@ func (e *Elector) Serve(ctx context.Context) error {
 
 	if ctx.Err() == nil && errors.Is(context.Cause(term), errFrozen) {
 		e.Log.Warn("highlander was frozen, and answers no until it knows who leads")
-		retry.Sleep(ctx, e.AfterFreeze)
+		node.AwaitLease(ctx)
 		err = errFrozen
 	}
 	if ctx.Err() != nil {

@@ -45,10 +45,9 @@ type sidecar struct {
 func newSidecar(cfg Config, cluster node.Cluster, log *slog.Logger) *sidecar {
 	s := &sidecar{cfg: cfg, log: log}
 	s.elector = &Elector{
-		Deadline:    func(lease highlander.LeaseInfo) time.Time { return node.Deadline(lease.Expires(), cluster.Patience()) },
-		AfterFreeze: node.WaitAfterFreeze,
-		Lead:        s.lead,
-		Log:         log.With("id", cfg.ID),
+		Deadline: func(lease highlander.LeaseInfo) time.Time { return node.Deadline(lease.Expires(), cluster.Patience()) },
+		Lead:     s.lead,
+		Log:      log.With("id", cfg.ID),
 	}
 	return s
 }

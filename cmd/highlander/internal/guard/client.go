@@ -71,8 +71,8 @@ func (c *Client) Close() { c.close() }
 // cmd.StopSignal, and SIGKILL after cmd.Shutdown.
 //
 // deadline returns the time at which the guard kills the command, even if highlander is frozen. The
-// guard does not start a command after that time either. deadline is called every 100 ms on another
-// goroutine, and must not block.
+// guard does not start a command after that time either. Run calls deadline before it checks ctx.
+// deadline is then called every 100 ms on another goroutine, and must not block in those calls.
 //
 // The error is nil if the command was started and has ended, with any exit status. Exit has that
 // status, and ctx.Err tells whether the command was told to stop. Otherwise the error is ErrDeadline,

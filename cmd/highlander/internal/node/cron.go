@@ -243,6 +243,7 @@ func (n *cronNode) runCommand(ctx context.Context, job crontab.Job) error {
 		return withOutput(cmp.Or(n.stalls.explain(context.Cause(ctx), err), err))
 	}
 
+	deadline := commandDeadline(ctx, n.cluster.Patience())
 	return result(n.guards.Run(ctx, pool.Request{
 		ID:        lease.ID,
 		Tick:      cron.TickOf(ctx),
@@ -256,7 +257,7 @@ func (n *cronNode) runCommand(ctx context.Context, job crontab.Job) error {
 			if n.kill.Err() != nil {
 				return time.Now()
 			}
-			return Deadline(lease.Expires(), n.cluster.Patience())
+			return deadline()
 		},
 		Background: func(exit guard.Exit) {
 			inBackground = true

@@ -1,15 +1,19 @@
 package node
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"highlander"
 	"highlander/gossip"
+	"highlander/internal/base/retry"
+	"highlander/internal/hooks"
 )
 
 // This file has what a process gets from the lease under which it runs: its deadline and its environment.
@@ -34,12 +38,9 @@ const (
 	// with a load of 25, the last of 32 processes was gone 153 ms after its deadline, and 380 ms
 	// without a cgroup (BenchmarkDeadlineToGone of the guard).
 	KillMargin = 400 * time.Millisecond
-)
 
-// WaitAfterFreeze is how long highlander waits after a freeze before it runs the command again. By
-// then it knows whether another node runs the command. Only one child may be left
-// after 5 s, so the wait must be shorter.
-const WaitAfterFreeze = 4 * time.Second
+	leasePollInterval = 100 * time.Millisecond
+)
 
 // Deadline returns when the guard has to kill the command, unless it gets a later deadline first.
 // leaseEnd is zero in an embedded cluster without a quorum, and patience is zero on a server.
@@ -50,6 +51,32 @@ func Deadline(leaseEnd time.Time, patience time.Duration) time.Time {
 		return frozen
 	}
 	return expired
+}
+
+// commandDeadline returns the deadline function for one run of a command under the lease in ctx.
+//
+// Its first call, which the guard's client makes before it checks ctx and starts the command, also confirms the lease.
+// A freeze before that confirmation cannot go unnoticed, and a freeze after it lets the deadline pass.
+func commandDeadline(ctx context.Context, patience time.Duration) func() time.Time {
+	lease, _ := highlander.FromContext(ctx)
+	confirm := sync.OnceFunc(func() { hooks.ConfirmLease(ctx) })
+	return func() time.Time {
+		deadline := Deadline(lease.Expires(), patience)
+		confirm()
+		return deadline
+	}
+}
+
+// AwaitLease is called by a child that has missed its deadline. It returns when the lease in ctx has turned out to
+// last, or ctx has ended. A child that returned earlier would count as failed, although it has lost its lease.
+func AwaitLease(ctx context.Context) {
+	lease, _ := highlander.FromContext(ctx)
+	for hooks.ConfirmLease(ctx) {
+		expires := lease.Expires()
+		if expires.IsZero() || time.Until(expires) > KillMargin || !retry.Sleep(ctx, leasePollInterval) {
+			return
+		}
+	}
 }
 
 // FrozenAfter returns how long the guard lets the command of a silent highlander live in an

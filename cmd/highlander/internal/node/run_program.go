@@ -51,7 +51,7 @@ func (p *program) run(ctx context.Context) (guard.Exit, error) {
 
 	p.running.Store(true)
 	defer p.running.Store(false)
-	return p.guard.Run(ctx, command, func() time.Time { return Deadline(lease.Expires(), p.patience) })
+	return p.guard.Run(ctx, command, commandDeadline(ctx, p.patience))
 }
 
 // signal sends sig to the command, if one runs. It may be called concurrently.

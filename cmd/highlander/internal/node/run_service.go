@@ -51,7 +51,7 @@ func (s *commandService) Serve(ctx context.Context) error {
 			lease, _ := highlander.FromContext(ctx)
 			s.log.Warn("highlander was frozen, and the command has ended", "id", lease.ID)
 		}
-		retry.Sleep(ctx, WaitAfterFreeze)
+		AwaitLease(ctx)
 	case err == nil && (exit.Code != 0 || s.restart == RestartAlways):
 		// If highlander gets a signal, too, the command was shut down and has not failed.
 		retry.Sleep(ctx, SignalWithin)
