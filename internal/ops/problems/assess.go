@@ -73,7 +73,7 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 			}
 		}
 
-		own := moreUrgent(problemOf(*id, now), interruptionProblem(*id, now))
+		own := moreUrgent(problemOf(*id, now), interruptionProblem(*id, report.Members, now))
 		ofNodes := moreUrgent(a.copies.problemOf(*id), revisions.problemOf(*id, now))
 		if p := cluster.explain(*id, checks.explain(*id, moreUrgent(own, ofNodes))); p.Kind != "" {
 			p.Subject, p.Count, p.Severity = id.ID, 1, p.Kind.severity()

@@ -28,7 +28,7 @@ const (
 // interruptionProblem returns the problem of a running id whose holders keep losing the lease, or the zero value.
 // It is only a warning if the id has left the host that lost it, because the work is being done. For a job or a
 // crontab it is always a warning: no run may have been going, and a run that was cut short is an error by itself.
-func interruptionProblem(id highlander.IDStatus, now time.Time) Problem {
+func interruptionProblem(id highlander.IDStatus, members []highlander.Member, now time.Time) Problem {
 	series := interruptions(id, now)
 	if id.State != highlander.IDRunning || len(series) < 2 {
 		return Problem{}
@@ -36,7 +36,8 @@ func interruptionProblem(id highlander.IDStatus, now time.Time) Problem {
 
 	last := series[0]
 	hasLeftBadHost := Host(series[1].Node) == Host(last.Node) && Host(id.Holder.Node) != Host(last.Node)
-	if !hasLeftBadHost && len(series) < manyInterruptions {
+	isFaultOfHost := hasLeftBadHost && wasConnectedAt(id.Holder.Node, members, series[1].Time)
+	if !isFaultOfHost && len(series) < manyInterruptions {
 		return Problem{}
 	}
 
@@ -69,6 +70,12 @@ func interruptions(id highlander.IDStatus, now time.Time) (series []highlander.L
 		}
 	}
 	return series
+}
+
+// wasConnectedAt reports whether a node has been a member since before t. All nodes join anew after an outage of
+// the server that is long enough to move an id.
+func wasConnectedAt(node string, members []highlander.Member, t time.Time) bool {
+	return slices.ContainsFunc(members, func(m highlander.Member) bool { return m.Node == node && m.Since.Before(t) })
 }
 
 // isLoss reports whether a lease has ended against the will of its holder. The lease that a node gives up after

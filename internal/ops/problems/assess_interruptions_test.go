@@ -24,6 +24,7 @@ func TestInterruptions(t *testing.T) {
 	afterDeaths.Holder.Since = minute(-7)
 	afterNetsplit := heldBy("b#1", ended(-5, "a#1", cut), ended(-11, "a#1", died))
 	afterNetsplit.History[1].OverlapSince = minute(-12)
+	members := []highlander.Member{{Node: "b#1", Since: minute(-60)}, {Node: "reconnected#1", Since: night.Add(-time.Second)}}
 
 	for name, c := range map[string]struct {
 		id   highlander.IDStatus
@@ -58,12 +59,13 @@ func TestInterruptions(t *testing.T) {
 		"outages that are far apart":  {heldBy("a#1", onA(cut, 0, -1, -11)...), ""},
 		"one outage":                  {heldBy("b#1", onA(cut, 0)...), ""},
 		"two restarts of the server":  {heldBy("a#1", onA(cut, 0, -1)...), ""},
+		"the same, with a new holder": {heldBy("reconnected#1", onA(cut, 0, -1)...), ""},
 		"deploys and moves":           {heldBy("b#1", append(onA(highlander.ReasonStopped, 0, 0, 0), onA(highlander.ReasonMoved, -1, -1)...)...), ""},
 		"deploys that kill":           {heldBy("b#1", ended(0, "a#2", died), ended(-1, "a#1", died), ended(-2, "c#1", cut)), ""},
 		"a crash loop that has ended": {afterDeaths, ""},
 		"the end of a second child":   {afterNetsplit, ""},
 	} {
-		got, _ := Assess(highlander.Report{IDs: []highlander.IDStatus{c.id}}, night.Add(time.Second)).ProblemOf("x")
+		got, _ := Assess(highlander.Report{Members: members, IDs: []highlander.IDStatus{c.id}}, night.Add(time.Second)).ProblemOf("x")
 		if got.Text() != c.want {
 			t.Errorf("%s: got %q, want %q", name, got.Text(), c.want)
 		}
