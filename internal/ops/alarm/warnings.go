@@ -56,6 +56,26 @@ type firstSeen struct {
 	since   time.Time
 }
 
+// flapping times the warning about unreachable hosts across short gaps. A host whose link flaps is missing from
+// only some cluster reports, and may also keep the cluster from answering, so its warning would never last.
+type flapping struct {
+	first    firstSeen
+	lastSeen time.Time
+}
+
+// observe returns since when the hosts of w have been unreachable, apart from gaps that are too short to end a
+// warning. If there was such a gap, it says so in the text of w.
+func (f *flapping) observe(now time.Time, w *warning) firstSeen {
+	if f.first.subject != w.id || now.Sub(f.lastSeen) >= warningEndsAfter {
+		f.first = firstSeen{w.id, now}
+	}
+	f.lastSeen = now
+	if w.problem.Since.After(f.first.since) {
+		w.problem.Detail = "and repeatedly since " + problems.Time(f.first.since)
+	}
+	return f.first
+}
+
 // warningNotification records what --notify has been told about warnings that share a message.
 type warningNotification struct {
 	notification
@@ -76,6 +96,7 @@ type warnings struct {
 	shown     []warning // the warnings in the latest cluster report
 	firstSeen map[warningID]firstSeen
 	goneSince map[warningID]time.Time // when a warning that has a notification was first absent
+	flapping  flapping
 }
 
 // observe processes shown, the warnings of a cluster report. mayBeHidden reports whether a warning that is
@@ -83,9 +104,12 @@ type warnings struct {
 func (ws *warnings) observe(now time.Time, shown []warning, mayBeHidden func(warningID) bool) {
 	before := ws.firstSeen
 	ws.shown, ws.firstSeen = shown, make(map[warningID]firstSeen, len(shown))
-	for _, w := range shown {
+	for i, w := range shown {
 		s := before[w.warningID]
-		if s.subject != w.id {
+		switch {
+		case w.problem.Kind == problems.Unreachable:
+			s = ws.flapping.observe(now, &shown[i])
+		case s.subject != w.id:
 			s = firstSeen{w.id, now}
 		}
 		ws.firstSeen[w.warningID] = s
@@ -99,9 +123,9 @@ func (ws *warnings) observe(now time.Time, shown []warning, mayBeHidden func(war
 	}
 }
 
-// resetTimers discards everything but the notifications. It is called when this node stops seeing cluster
-// reports, because it then cannot tell how long a warning has been present or absent.
-func (ws *warnings) resetTimers() { *ws = warnings{notifications: ws.notifications} }
+// resetTimers is called when this node stops seeing cluster reports, because it then cannot tell how long a
+// warning has been present or absent.
+func (ws *warnings) resetTimers() { ws.shown, ws.firstSeen, ws.goneSince = nil, nil, nil }
 
 // endNotifications removes from each notification the warnings that have been absent for warningEndsAfter. If
 // that applies to all its warnings, the notification is marked as over instead, or is dropped if it was never

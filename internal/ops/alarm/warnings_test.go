@@ -2,6 +2,7 @@ package alarm
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -152,6 +153,31 @@ func TestHostsShareOneWarningOfTheCluster(t *testing.T) {
 	if m := p.expect(time.Hour, "Warning over: e: unreachable")[0]; !strings.HasSuffix(m.Text, "has not returned.") {
 		t.Errorf("the end is %q", m.Text)
 	}
+}
+
+func TestHostThatFlapsCausesOneWarning(t *testing.T) {
+	p := newPager(t)
+	flap := func(up time.Duration) []Message {
+		p.members = []highlander.Member{{Node: p.self}, {Node: "c#1", SilentSince: p.now}}
+		calls := p.pass(10 * time.Second)
+		p.members, p.err = p.members[:1], errors.New("no answer")
+		p.expect(interval)
+		p.err = nil
+		return append(calls, p.pass(up)...)
+	}
+	for range 30 {
+		expectTexts(t, flap(warningEndsAfter))
+	}
+
+	var calls []Message
+	for range 100 {
+		calls = append(calls, flap(20*time.Second)...)
+	}
+	expectTexts(t, calls, "Warning: c: unreachable")
+	if text := calls[0].Text; !strings.Contains(text, ", and repeatedly since ") {
+		t.Errorf("the message is %q", text)
+	}
+	p.expect(time.Hour, "Warning over: c: unreachable")
 }
 
 // Release 0.5 would send a recovery for anything that it finds among the alerts or notifications.
