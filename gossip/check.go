@@ -68,8 +68,7 @@ func (a *agent) startCheck(p coordinator.Peer) {
 			awaited.Store(true)
 			delete(a.checks, p.Name) // before meet, which may be slow: without further checks the node would be given up
 			if err == nil {
-				a.node.Heard(s.peer.From, s.peer.Clock)
-				a.node.Answered(p.Name, ck.askedAt, false)
+				a.node.CheckAnswered(s.peer.From, s.peer.Clock, ck.askedAt)
 			}
 			a.noteFailure(p.Name, err)
 		})

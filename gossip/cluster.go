@@ -171,6 +171,9 @@ func open(cfg Config) (opened *Cluster, err error) {
 		Name: name, Born: time.Now().UnixNano(), Addr: firstAddr(cfg), HostID: cfg.hostID(),
 		Release: release.Name(), Patience: cfg.Patience, Quorum: cfg.Quorum,
 	}
+	if cfg.Quorum > 1 {
+		self.SteadySince = self.Born
+	}
 	c.agent = newAgent(c, c.folder.describe(self))
 	c.search, c.admission = newSearch(c), newAdmission(cfg)
 	c.transport = &transport{
@@ -296,7 +299,7 @@ func (c *Cluster) Acquire(ctx context.Context, id string, opts highlander.Acquir
 		onMove: opts.OnMove, stopWithin: opts.StopWithin,
 	}
 	if !c.agent.do(func() {
-		l.number = c.agent.node.AcquireWith(id, opts)
+		l.number = c.agent.node.Acquire(id, opts)
 		c.agent.leases[l.number] = l
 	}) {
 		l.finish(highlander.ErrClosed)

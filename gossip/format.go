@@ -59,7 +59,8 @@ func parseGreeting(line []byte) (greeting, error) {
 // and ignores the rest; add further words at the end.
 func encodeMeta(p coordinator.Peer, running bool) []byte {
 	name := strings.Join(strings.Fields(p.Release), "_")
-	return fmt.Appendf(nil, "%d %s %t %d %.64s %d %d %s", p.Born, p.Addr, running, release.Format, cmp.Or(name, "_"), p.Patience, p.Quorum, cmp.Or(p.HostID, "_"))
+	return fmt.Appendf(nil, "%d %s %t %d %.64s %d %d %s %d",
+		p.Born, p.Addr, running, release.Format, cmp.Or(name, "_"), p.Patience, p.Quorum, cmp.Or(p.HostID, "_"), p.SteadySince)
 }
 
 // parseMeta returns the node that metadata describes and whether its Join has returned, or an
@@ -83,6 +84,10 @@ func parseMeta(name string, meta []byte) (p coordinator.Peer, running bool, err 
 		}
 		if len(words) >= 8 && words[7] != "_" {
 			p.HostID = words[7]
+		}
+		if len(words) >= 9 {
+			_, steadyErr := fmt.Sscan(words[8], &p.SteadySince)
+			err = cmp.Or(err, steadyErr)
 		}
 	}
 

@@ -25,11 +25,14 @@ func TestParseMeta(t *testing.T) {
 	today.Release, today.Patience = "v1.2.3", 30*time.Second
 	withQuorum := today
 	withQuorum.Quorum = 2
+	steady := withQuorum
+	steady.SteadySince = 23
 	for meta, want := range map[string]coordinator.Peer{
-		"17 10.0.0.1:7946 true":                               first,
-		"17 10.0.0.1:7946 true 1 v1.2.3 30000000000":          today,
-		"17 10.0.0.1:7946 true 1 v1.2.3 30000000000 2 _ more": withQuorum,
-		string(encodeMeta(withQuorum, true)):                  withQuorum,
+		"17 10.0.0.1:7946 true":                                  first,
+		"17 10.0.0.1:7946 true 1 v1.2.3 30000000000":             today,
+		"17 10.0.0.1:7946 true 1 v1.2.3 30000000000 2 _":         withQuorum,
+		"17 10.0.0.1:7946 true 1 v1.2.3 30000000000 2 _ 23 more": steady,
+		string(encodeMeta(steady, true)):                         steady,
 	} {
 		if got, running, err := parseMeta(someNode, []byte(meta)); got != want || !running || err != nil {
 			t.Errorf("%q: got %+v, %t, %v; want %+v", meta, got, running, err, want)

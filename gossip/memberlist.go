@@ -80,7 +80,7 @@ func (a *agent) NodeMeta(int) []byte {
 func (a *agent) NotifyJoin(n *memberlist.Node) { a.notify(n, a.node.Listed) }
 
 // NotifyUpdate implements memberlist.EventDelegate. The node may have ended since it sent that.
-func (a *agent) NotifyUpdate(n *memberlist.Node) { a.notify(n, a.node.AddrChanged) }
+func (a *agent) NotifyUpdate(n *memberlist.Node) { a.notify(n, a.node.Updated) }
 
 func (a *agent) notify(n *memberlist.Node, report func(coordinator.Peer)) {
 	if n.Name == a.c.name {

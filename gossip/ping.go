@@ -51,7 +51,7 @@ func (c *Cluster) receivePing(packet []byte) {
 				c.sendPing(sender, ping{Kind: pingAnswer, SentAt: p.SentAt, Starved: p.Starved})
 			}
 		case pingAnswer:
-			a.node.Answered(p.From, p.SentAt, p.Starved)
+			a.node.PingAnswered(p.From, p.SentAt, p.Starved)
 		case pingGoodbye:
 			a.node.Leaving(p.From)
 		}

@@ -32,7 +32,8 @@ func (l *clusterLease) finish(err error) {
 	l.Finish(err)
 }
 
-// carryOutQuorum ends the leases that have lapsed, extends the others, and sends the pings.
+// carryOutQuorum ends the leases that have lapsed, extends the others, publishes that this node has stepped back,
+// and sends the pings.
 func (a *agent) carryOutQuorum(r coordinator.Ready) {
 	for _, c := range r.Lapsed {
 		if l := a.leases[c.Number]; l != nil {
@@ -41,6 +42,11 @@ func (a *agent) carryOutQuorum(r coordinator.Ready) {
 		}
 	}
 	a.lapseAt.Store(int64(a.node.LeasesLapseAt()))
+
+	if r.SteadySince != 0 {
+		a.update(func(s *state) { s.self.SteadySince = r.SteadySince })
+		a.c.running.Go(a.c.updateMeta)
+	}
 
 	for _, p := range r.Ping {
 		a.c.sendPing(p, ping{Kind: pingRequest, SentAt: a.turnBegan, Starved: a.node.IsStarved()})

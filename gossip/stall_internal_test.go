@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"highlander"
 	"highlander/gossip/internal/coordinator"
 	"highlander/internal/hooks"
 	"highlander/internal/test/suite"
@@ -17,7 +18,7 @@ func newHolder(t *testing.T, cfg Config) *clusterLease {
 	t.Cleanup(c.running.Wait)
 	a := newAgent(c, coordinator.Peer{Name: c.name, Born: 1, Patience: cfg.Patience})
 	c.agent = a
-	l := &clusterLease{agent: a, id: "id", number: a.node.Acquire("id", ""), granted: make(chan struct{}), Ending: hooks.NewEnding()}
+	l := &clusterLease{agent: a, id: "id", number: a.node.Acquire("id", highlander.AcquireOptions{}), granted: make(chan struct{}), Ending: hooks.NewEnding()}
 	a.leases[l.number] = l
 	a.turn()
 	if l.Token() == 0 {

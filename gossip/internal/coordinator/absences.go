@@ -66,6 +66,22 @@ func (as *absences) unreplaced(m *members) []absence {
 	})
 }
 
+// possibleHolders returns the nodes to name in a Hello, so that the coordinator waits for their claims. These are
+// all nodes that are not gone, including those that this node knows only from the messages of others.
+//
+// A coordinator announces each new node once, to its current followers. A node that joins later misses that
+// announcement. If it then becomes the coordinator, the Hellos may be its only way to learn of the announced node
+// before it grants ids (rule Announce).
+//
+// With a quorum, the result also includes the nodes that have recently timed out. Message.Contacts reports
+// them too, but a coordinator of release 0.5 or earlier ignores that field.
+func (as *absences) possibleHolders(m *members, now time.Duration) []Peer {
+	if m.self.Quorum <= 1 {
+		return m.notGone()
+	}
+	return append(m.notGone(), as.recent(now)...)
+}
+
 // recent returns the nodes that have timed out in the last 30 s. A Hello names these nodes to the coordinator,
 // because they may still hold leases.
 //

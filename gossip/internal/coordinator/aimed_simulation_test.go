@@ -40,6 +40,8 @@ type aim struct {
 
 	restarts bool // processes end in each of the ways of aimedRun.endProcess, and may restart on the other side
 	freezes  bool
+	mixed    bool // the nodes of one machine do not step back, as with release 0.8
+	lossy    bool // one machine loses half of its pings, so that it steps back while it has its quorum
 	skewed   bool // the clocks differ, so the cluster time jumps, and a new node may be the oldest
 	proxied  bool // see world.proxy; single links break too, and no stream goes around them
 	swings   bool // both coordinators of a split count on one node, which is the only one to change sides
@@ -58,6 +60,8 @@ var aims = []aim{
 	{title: "3 freezes", machines: 3, lasts: 30 * sec, freezes: true},
 	{title: "3 all", machines: 3, lasts: 45 * sec, restarts: true, freezes: true, skewed: true},
 	{title: "5 all", machines: 5, lasts: 35 * sec, restarts: true, freezes: true, skewed: true},
+	{title: "5 mixed", machines: 5, lasts: 35 * sec, restarts: true, freezes: true, mixed: true},
+	{title: "3 lossy", machines: 3, lasts: 45 * sec, restarts: true, saves: true, lossy: true},
 	{title: "3 shared ports", machines: 3, perHost: 2, lasts: 25 * sec, restarts: true},
 	{title: "3 shared ports and all", machines: 3, perHost: 2, lasts: 25 * sec, restarts: true, freezes: true, skewed: true},
 	{title: "3 saves", machines: 3, lasts: 25 * sec, restarts: true, freezes: true, saves: true},
@@ -90,6 +94,32 @@ func TestSimulationWithAimedFaults(t *testing.T) {
 }
 
 func newAimedRun(p aim, seed uint64) *aimedRun {
+	a := newQuorumCluster(p, seed)
+	a.onReady, a.onAccept = a.observe, a.observeStream
+	if p.saves {
+		a.ids = a.ids[:2]
+		withFeatures(a.run, seed).hasFolders, a.onReady = p.folders, a.observeCalls
+	}
+	if p.folders {
+		a.withDisks([]time.Duration{2 * ms, 30 * ms, slowestWrite}[seed%3])
+	}
+
+	odd := a.hosts[seed%uint64(len(a.hosts))]
+	odd.isOlder = p.mixed
+	if p.lossy {
+		a.losesPacket = func(from, to *host) bool { return (from == odd || to == odd) && !a.isOver() && a.IntN(2) == 0 }
+	}
+
+	for range 2 * p.machines { // spread the ids
+		a.after(300*ms+a.draw(sec), func() { a.releaseSome(a.anyHost()) })
+	}
+	a.after(2*sec+a.draw(sec), a.burst)
+	a.after(p.lasts, a.healAll)
+	return a
+}
+
+// newQuorumCluster returns a run that starts the nodes of a profile, and has no faults yet.
+func newQuorumCluster(p aim, seed uint64) *aimedRun {
 	ports := 0
 	if p.perHost > 0 {
 		ports = p.perHost + 1 // the last is for migrations
@@ -106,14 +136,7 @@ func newAimedRun(p aim, seed uint64) *aimedRun {
 	r.stopWithin = []time.Duration{2 * sec, 5 * sec}[seed%2]
 	r.world.patience = []time.Duration{6 * sec, 30 * sec}[seed/2%2] // the command's, and Go's
 	r.world.quorum, r.world.proxy, r.world.ports, r.hostNames = p.machines/2+1, p.proxied, ports, ports > 0
-	r.onLapse, r.onReady, r.onAccept = a.stopAtExpiry, a.observe, a.observeStream
-	if p.saves {
-		r.ids = r.ids[:2]
-		withFeatures(r, seed).hasFolders, r.onReady = p.folders, a.observeCalls
-	}
-	if p.folders {
-		r.withDisks([]time.Duration{2 * ms, 30 * ms, slowestWrite}[seed%3])
-	}
+	r.onLapse = a.stopAtExpiry
 
 	for machine := range p.machines {
 		skew := time.Hour
@@ -128,11 +151,6 @@ func newAimedRun(p aim, seed uint64) *aimedRun {
 	}
 	r.after(0, r.search)
 	r.after(0, a.closeSilentStreams)
-	for range 2 * p.machines { // spread the ids
-		r.after(300*ms+a.draw(sec), func() { a.releaseSome(a.anyHost()) })
-	}
-	r.after(2*sec+a.draw(sec), a.burst)
-	r.after(p.lasts, a.healAll)
 	return a
 }
 

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"cmp"
+	"slices"
 	"time"
 )
 
@@ -37,10 +38,13 @@ type contact struct {
 	answerCountsAt time.Duration // the latest time from which the peer may count an answer, if contactAt does not show it
 	hungUpAt       time.Duration // see Node.HungUp
 	hasSaidGoodbye bool          // the peer has announced its shutdown on its stream, so all its messages have arrived
+	loss           pingLoss
 
 	// When this node last checked and pinged the peer.
 	checkedAt time.Duration // zero allows the next check at once
 	pingedAt  time.Duration
+
+	late bool // the sole coordinator has waited long enough for the peer's claims; see detector.updateLate
 
 	slow         bool
 	slowReported bool          // Ready.Slow has reported the peer since it became slow; implies slow
@@ -51,7 +55,7 @@ func newContact(now time.Duration) contact {
 	return contact{
 		answerDueSince: now, claimsDueSince: now,
 		contactAt: longAgo, reachedAt: longAgo, acceptedAt: longAgo, pingedAt: longAgo, slowAt: longAgo,
-		answerCountsAt: longAgo, hungUpAt: longAgo,
+		answerCountsAt: longAgo, hungUpAt: longAgo, loss: pingLoss{pingedByAt: longAgo},
 	}
 }
 
@@ -64,6 +68,7 @@ func (c *contact) resetCheckTimer() { c.checkedAt = 0 }
 // notePing records that this node answers a ping. A starved peer may count the answer one time-out late.
 func (c *contact) notePing(isStarved bool, timeout, now time.Duration) {
 	c.contactAt = now
+	c.loss.notePingedBy(now)
 	if isStarved {
 		c.noteAnswerCounts(now + timeout)
 	}
@@ -108,6 +113,7 @@ func (c *contact) tryPing(timeout, now time.Duration) bool {
 		return false
 	}
 	c.pingedAt = now
+	c.loss.notePing()
 	return true
 }
 
@@ -144,6 +150,25 @@ func (d *detector) mustCheck(p *peer, m *members, coordinatorAnswered bool, now 
 	// directly. The report may never come: if p is slow, memberlist mistakes it for dead, and memberlist does not
 	// tell new nodes about dead nodes.
 	return isUnlisted && now-p.since > d.timeout
+}
+
+// probeHosts adds the pings and checks to r that are due for the quorum.
+func (d *detector) probeHosts(m *members, r *Ready, now time.Duration) {
+	rank := m.rankOnHost()
+	for _, host := range m.hosts() {
+		if slices.Contains(host, m.self) {
+			continue
+		}
+		toPing, toCheck := d.probe(host, rank, now)
+		for _, p := range toPing {
+			if p.contact.tryPing(d.timeout, now) {
+				r.Ping = append(r.Ping, p.Peer)
+			}
+		}
+		for _, p := range toCheck {
+			r.check(p, now)
+		}
+	}
 }
 
 // probe returns which nodes of another host to ping and to check now. This node needs their answers to count
@@ -209,6 +234,16 @@ func (d *detector) updateSlow(p *peer, isChecked bool, now time.Duration) (repor
 	}
 	c.slowReported = true
 	return true, false
+}
+
+// lateAfter is how long the sole coordinator waits for a follower that its quorum does not need (rule Skip late).
+func (d *detector) lateAfter() time.Duration { return d.timeout / 8 }
+
+// updateLate recomputes which peers are late. maySkip says whether the coordinator can do without any peer.
+func (d *detector) updateLate(peers []*peer, maySkip bool, now time.Duration) {
+	for _, p := range peers {
+		p.contact.late = maySkip && now-p.contact.claimsDueSince > d.lateAfter()
+	}
 }
 
 func (d *detector) isAccepting(p *peer, now time.Duration) bool {

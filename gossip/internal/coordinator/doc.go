@@ -45,6 +45,7 @@
 // What a node may conclude about a peer:
 //
 //	slow       its machine accepts connections, but its process does not answer
+//	late       it has owed the sole coordinator its claims for half a second
 //	ended      its process is known to have exited, so its ids are free at once
 //	left       it has ended after a clean shutdown
 //	missing    it has timed out, and may still run children on the other side of a netsplit
@@ -68,7 +69,7 @@
 //
 // The other nodes:
 //
-//	members        which nodes are present, on which hosts, and which is the coordinator
+//	members        which nodes are present, on which hosts, and in which order they become the coordinator
 //	detector       which peers to check, which are slow, and which have timed out
 //	groups         which side of a netsplit each node was on
 //	absences       the missing nodes, and whether this node is on the smaller side

@@ -90,7 +90,7 @@ func (f *fleet) handleReady(p *process, r Ready) {
 }
 
 func (f *fleet) claim(p *process, id string, placement highlander.Placement) {
-	p.wants[id] = &simLease{number: p.node.AcquireWith(id, highlander.AcquireOptions{Placement: placement})}
+	p.wants[id] = &simLease{number: p.node.Acquire(id, highlander.AcquireOptions{Placement: placement})}
 }
 
 // acquire makes p want ids, and lets a moment pass.

@@ -25,7 +25,7 @@ type follower struct {
 	generation generation
 	feed       feed
 	uploaded   bool          // the peer has sent all its checkpoints
-	named      []Peer        // the nodes that the peer named in its last Hello; see Node.possibleHolders
+	named      []Peer        // the nodes that the peer named in its last Hello; see absences.possibleHolders
 	helloAt    time.Duration // when the peer sent that Hello
 	helloClock int64         // the same in the peer's cluster time, which never goes back
 

@@ -1,6 +1,10 @@
 package coordinator
 
-import "testing"
+import (
+	"testing"
+
+	"highlander"
+)
 
 // A goodbye is a packet, so it may arrive before the last messages on the sender's stream.
 func TestGoodbyeDoesNotOvertakeAnOpenStream(t *testing.T) {
@@ -27,7 +31,7 @@ func TestStalledSuccessorRecordsNoLeaseWhoseGrantItHasDropped(t *testing.T) {
 	n, oldest := New(Peer{Name: "b", Born: 2, Patience: patience}, 0, PeerTimeout), Peer{Name: "a", Born: 1}
 	n.Advance(sec)
 	n.Listed(oldest)
-	number, upstream, won := n.Acquire("id", ""), n.Ready().Dial[0].Stream, n.Clock()
+	number, upstream, won := n.Acquire("id", highlander.AcquireOptions{}), n.Ready().Dial[0].Stream, n.Clock()
 
 	n.Advance(3 * sec)
 	n.Idled(2 * sec)

@@ -83,21 +83,21 @@ func (g *groups) sizes(m *members) (sizes map[string]int, complete bool) {
 	}
 	delete(sizes, "")
 
-	// If some claims are still unknown here, they belong to a slow node. The coordinator may go on without them
+	// If some claims are still unknown here, they belong to a slow or late node. The coordinator may go on without them
 	// only if there is a single group. When several groups meet, the slow node may have been in any of them, and
 	// may hold leases from another coordinator. Its leases also need new tokens, as all leases do when groups
 	// meet (rule Token).
 	return sizes, allKnown || len(sizes) == 1
 }
 
-// canDecideWithout reports whether the coordinator may grant ids before p has resent its claims (rule Skip slow).
-// It may if p is slow and is in the coordinator's group. The list contains p's earlier claims, and only this
-// coordinator has granted leases to p since, so none of p's leases is missing from the list.
+// canDecideWithout reports whether the coordinator may grant ids before p has resent its claims (rules Skip slow
+// and Skip late). It may if p is slow or late, and is in the coordinator's group. The list contains p's earlier claims,
+// and only this coordinator has granted leases to p since, so none of p's leases is missing from the list.
 //
 // The coordinator must also be in that group itself. It leaves the group when it stalls, because p may have
 // followed another coordinator during the stall.
 func (g *groups) canDecideWithout(p *peer) bool {
-	return p.contact.slow && g.leads(p) && g.leads(g.self)
+	return (p.contact.slow || p.contact.late) && g.leads(p) && g.leads(g.self)
 }
 
 // merge puts all connected followers into this node's group, and returns the message that tells them so. The

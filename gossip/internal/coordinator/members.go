@@ -16,9 +16,10 @@ const forgetAfter = time.Minute
 
 // members tracks the nodes that this node knows of, and chooses the coordinator among them.
 type members struct {
-	peers       []*peer    // sorted by Peer.Born, oldest first
+	peers       []*peer    // in the order of members.compare, as of the last call of elect
 	self        *peer      // this node; always in peers, and never gone
-	coordinator *peer      // the oldest peer that was not gone at the last call of elect
+	coordinator *peer      // the first peer that was not gone at the last call of elect
+	areAlike    bool       // isAlike was true for all peers that were not gone at the last call of elect
 	byHost      []siblings // caches the result of hosts; nil if it must be recomputed
 
 	// unreadable contains the names of the nodes whose memberlist metadata this node cannot parse. Such a node
@@ -71,6 +72,7 @@ func (m *members) learn(q Peer, now time.Duration) *peer {
 	if p := m.find(q.Name); p != nil {
 		p.Release, p.Patience = cmp.Or(p.Release, q.Release), cmp.Or(p.Patience, q.Patience)
 		p.Quorum = cmp.Or(p.Quorum, q.Quorum)
+		m.noteSteadySince(p, q.SteadySince)
 		p.Folder, p.FolderPath = cmp.Or(p.Folder, q.Folder), cmp.Or(p.FolderPath, q.FolderPath)
 		if p.HostID == "" && q.HostID != "" {
 			p.HostID, m.byHost = q.HostID, nil
@@ -78,7 +80,7 @@ func (m *members) learn(q Peer, now time.Duration) *peer {
 		return p
 	}
 	p := newPeer(q, now)
-	i, _ := slices.BinarySearchFunc(m.peers, p, func(a, b *peer) int { return byAge(a.Peer, b.Peer) })
+	i, _ := slices.BinarySearchFunc(m.peers, p, func(a, b *peer) int { return m.compare(a.Peer, b.Peer) })
 	m.peers = slices.Insert(m.peers, i, p)
 	m.noteArrival(p, now)
 	return p
@@ -181,14 +183,6 @@ func (m *members) markGone(p *peer, now time.Duration) {
 func (m *members) expire(now time.Duration) {
 	m.peers = slices.DeleteFunc(m.peers, func(p *peer) bool { return p.presence == gone && now-p.since > forgetAfter })
 	maps.DeleteFunc(m.unreadable, func(_ string, until time.Duration) bool { return until < now })
-}
-
-// elect makes the oldest peer that is not gone the coordinator, and returns the previous coordinator
-// (rule Oldest). No messages are exchanged: each node decides from its own view.
-func (m *members) elect() (previous *peer) {
-	previous = m.coordinator
-	m.coordinator = m.peers[slices.IndexFunc(m.peers, func(p *peer) bool { return p.presence != gone })]
-	return previous
 }
 
 func (m *members) isCoordinator() bool { return m.coordinator == m.self }
@@ -318,9 +312,29 @@ func (m *members) withSiblings(peers ...*peer) []*peer {
 	return all
 }
 
+// isOvertaken reports whether msg is a Hello that is older than the last one from its sender. It was then delayed on a
+// stream that the sender has given up, and lacks the leases that the sender has got since (rule Newest claims).
+func (m *members) isOvertaken(msg Message) bool {
+	if msg.Hello == nil {
+		return false
+	}
+	p := m.find(msg.Hello.From.Name)
+	return p != nil && msg.Clock < p.follower.helloClock
+}
+
 // awaitsClaims reports whether this node is the coordinator and is still waiting for p's claims.
 func (m *members) awaitsClaims(p *peer) bool {
 	return m.isCoordinator() && p.presence != gone && !p.follower.claimsKnown
+}
+
+// hostsWithClaims counts the hosts on which the claims of all nodes are known.
+func (m *members) hostsWithClaims() (count int) {
+	for _, host := range m.hosts() {
+		if !slices.ContainsFunc(host, m.awaitsClaims) {
+			count++
+		}
+	}
+	return count
 }
 
 func (m *members) hasFollowers() bool {

@@ -15,7 +15,7 @@ type Peer struct {
 	Name string // unique for each start of a process
 
 	// Born is when the node started, in nanoseconds since 1970 on its own wall clock. The oldest node becomes
-	// the coordinator.
+	// the coordinator, unless it has stepped back.
 	Born int64
 
 	Addr string // host:port
@@ -34,6 +34,10 @@ type Peer struct {
 	// count as one host. The value can change when the host reboots. It is empty if the node is configured with
 	// a single port.
 	HostID string `json:",omitempty"`
+
+	// SteadySince is the cluster time at which the node last dropped out of its quorum, or Born if it never has (rule
+	// Step back). It is zero without a quorum.
+	SteadySince int64 `json:",omitempty"`
 }
 
 func byAge(p, q Peer) int {

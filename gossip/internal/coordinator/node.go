@@ -98,6 +98,7 @@ func (n *Node) Ready() Ready {
 	n.outsiders.expire(n.clock.now)
 	n.checkQuorum()
 	n.followOldest()
+	n.detector.updateLate(n.members.peers, n.maySkipFollowers(), n.clock.now)
 
 	if n.members.isCoordinator() {
 		n.decide()

@@ -147,7 +147,7 @@ func (n *Node) serveRequests() {
 	// While this node is below its quorum, a Load could miss a save made on the other side of a netsplit. While it
 	// may have a rival, it cannot confirm a Save. Until all followers have uploaded their checkpoints, a Load
 	// could miss a save that only a follower stores. In these cases, leave the requests queued.
-	if !n.quorum.isReached() || n.mayHaveRival() || slices.ContainsFunc(n.members.peers, (*peer).owesUpload) {
+	if !n.quorum.isReached() || n.mayHaveRival() || n.awaitsUpload() {
 		return
 	}
 
@@ -156,8 +156,18 @@ func (n *Node) serveRequests() {
 		n.ready.MissingFolders, _ = n.MissingFolders()
 	}
 	if resumed {
-		n.queue.drain(&n.list, n.serve)
+		n.queue.drain(&n.list, n.clock.now, n.serve)
 	}
+}
+
+// awaitsUpload reports whether loads and saves must wait for the checkpoints of a follower (rule Upload). The sole
+// coordinator skips a late upload once it has begun to serve requests, because all saves go through it from then on.
+func (n *Node) awaitsUpload() bool {
+	maySkip := n.outsiders.soleSince <= n.queue.drainedAt && n.maySkipFollowers()
+	return slices.ContainsFunc(n.members.peers, func(p *peer) bool {
+		isLate := maySkip && n.clock.now-p.follower.helloAt > n.detector.lateAfter()
+		return p.owesUpload() && !isLate
+	})
 }
 
 // serve answers a load, or begins a save.

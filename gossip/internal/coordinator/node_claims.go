@@ -6,12 +6,7 @@ import "highlander"
 
 // Acquire makes this node wait for an id, and returns the number of the new claim. The grant appears in
 // Ready.Granted.
-func (n *Node) Acquire(id, meta string) uint64 {
-	return n.AcquireWith(id, highlander.AcquireOptions{Meta: meta})
-}
-
-// AcquireWith is Acquire with all options.
-func (n *Node) AcquireWith(id string, opts highlander.AcquireOptions) uint64 {
+func (n *Node) Acquire(id string, opts highlander.AcquireOptions) uint64 {
 	c := n.claims.add(Claim{
 		ID: id, Meta: opts.Meta, Since: n.Clock(), Placement: opts.Placement, StopWithin: opts.StopWithin,
 		// Withhold the claim while this node is below its quorum. A coordinator that is configured with a lower

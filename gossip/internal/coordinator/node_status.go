@@ -10,7 +10,7 @@ import (
 // This file answers the driver's queries. The methods from SideWait to the end of the file explain why a grant
 // or a request is delayed. They do not affect the protocol's decisions.
 
-// Coordinator returns the node that this node considers the coordinator: the oldest node that is not gone.
+// Coordinator returns the node that this node considers the coordinator: see members.elect.
 func (n *Node) Coordinator() Peer { return n.members.coordinator.Peer }
 
 // Upstream returns the stream to the coordinator, or zero if there is none.

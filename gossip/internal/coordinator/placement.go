@@ -31,11 +31,11 @@ func (e *entry) nextElsewhere(holder *claim, toNode string, clk clock) *claim {
 	})
 }
 
-// best returns the waiting claim that is first in line, or nil. It skips the claims of slow peers, and the
-// claims for which the function eligible returns false.
+// best returns the waiting claim that is first in line, or nil. It skips the claims of slow and late peers,
+// and the claims for which the function eligible returns false.
 func (e *entry) best(clk clock, eligible func(*claim) bool) (best *claim) {
 	for _, c := range e.claims {
-		if c.isLease() || c.peer.contact.slow || !eligible(c) {
+		if c.isLease() || c.peer.contact.slow || c.peer.contact.late || !eligible(c) {
 			continue
 		}
 		if best == nil || e.isBefore(c, best, clk) {
@@ -93,7 +93,7 @@ func (c *claim) candidate(clk clock) placement.Candidate[time.Duration] {
 		Placement:    c.Placement,
 		WaitingSince: clk.toLocal(c.Since),
 		ArrivedAt:    c.peer.arrivedAt,
-		Inherited:    clk.toLocal(max(c.inherited, c.Since)),
+		Inherited:    clk.toLocal(max(c.inherited, c.peer.lastUntil, c.Since)),
 	}
 }
 

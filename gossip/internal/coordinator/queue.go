@@ -2,13 +2,15 @@ package coordinator
 
 import (
 	"slices"
+	"time"
 
 	"highlander/internal/hooks"
 )
 
 // requestQueue holds the loads and saves that the coordinator has received but not served yet.
 type requestQueue struct {
-	requests []queuedRequest // in the order of their arrival
+	requests  []queuedRequest // in the order of their arrival
+	drainedAt time.Duration   // when drain last ran
 }
 
 // queuedRequest is a Request together with its sender.
@@ -45,7 +47,8 @@ func (q *requestQueue) removeAll(from *peer) {
 // drain calls serve for each request whose sender holds the lease, and removes the request from the queue. It
 // drops obsolete requests without serving them. A request stays queued while the coordinator is waiting for
 // the id's holder to resend its claims. serve must not change the queue.
-func (q *requestQueue) drain(l *list, serve func(r queuedRequest, holder *claim)) {
+func (q *requestQueue) drain(l *list, now time.Duration, serve func(r queuedRequest, holder *claim)) {
+	q.drainedAt = now
 	q.requests = slices.DeleteFunc(q.requests, func(r queuedRequest) (done bool) {
 		switch c := r.from.claims[r.Claim]; {
 		case c == nil || !c.isLease():

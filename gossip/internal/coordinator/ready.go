@@ -1,16 +1,18 @@
 package coordinator
 
+import "time"
+
 // Ready lists what the driver must do. The driver must send the messages for each stream in order.
 type Ready struct {
 	Dial  []Dial
 	Send  []Send
 	Close []Stream
 
-	// Check lists the nodes to connect to and greet. If a node answers, call Heard and Answered. Call Refused
+	// Check lists the nodes to connect to and greet. If a node answers, call CheckAnswered. Call Refused
 	// if its port refuses the connection, or if it turns out to have exited.
 	Check []Peer
 
-	Ping    []Peer   // nodes to ping; report each answer with Answered
+	Ping    []Peer   // nodes to ping; report each answer with PingAnswered
 	Slow    []Peer   // nodes that have just become slow: their machines accept connections, but they do not answer
 	Granted []Claim  // this node's leases that are new or have received a new token
 	Lost    []Claim  // leases that this node has lost to another node
@@ -18,6 +20,10 @@ type Ready struct {
 	Moved   []Claim  // leases that this node is asked to release, so that another node gets them
 	Results []Result // the outcomes of Load and Save
 	Notes   []Note   // notes to deliver to this node's leases
+
+	// SteadySince is this node's new Peer.SteadySince if it has stepped back, and otherwise zero. The driver publishes
+	// it in greetings and in memberlist's metadata.
+	SteadySince int64
 
 	Write *Write // what to write to the state folder, or nil
 
@@ -30,6 +36,13 @@ type Ready struct {
 func (r *Ready) closeStream(s Stream) {
 	if s != 0 {
 		r.Close = append(r.Close, s)
+	}
+}
+
+// check asks the driver to connect to p and greet it, at most once per TickEvery.
+func (r *Ready) check(p *peer, now time.Duration) {
+	if p.contact.tryCheck(now) {
+		r.Check = append(r.Check, p.Peer)
 	}
 }
 

@@ -23,7 +23,7 @@ const (
 )
 
 // rebalancer decides which leases the coordinator asks to move, to implement the placement options Spread and
-// PreemptAfter.
+// PreemptAfter, and to relieve a node that keeps dropping out of its quorum.
 //
 // It works in passes. A pass starts only after something has changed, or at a time that an earlier pass has
 // scheduled, for example when a claim will have waited for PreemptAfter. A pass has two steps:
@@ -53,8 +53,9 @@ type rebalancer struct {
 // move is a request to release a lease, made by the rebalancer, that the holder has not carried out yet.
 type move struct {
 	entry    *entry
-	won      int64 // Claim.Won, which identifies the lease
-	pins     int   // claim.pins at the time of the request; a further pin cancels the move
+	won      int64  // Claim.Won, which identifies the lease
+	pins     int    // claim.pins at the time of the request; a further pin cancels the move
+	stream   Stream // on which the request was sent; it may be lost if that stream has ended
 	from, to *peer
 	load     placement.Load
 	askedAt  time.Duration
@@ -65,14 +66,23 @@ func newRebalancer() rebalancer { return rebalancer{surplus: map[*peer][]*entry{
 // watch handles a new claim for the entry's id; p contains the claim's placement options. If these options can
 // cause a move, all future passes scan the entry.
 func (r *rebalancer) watch(e *entry, p highlander.Placement) {
-	if !e.watched && (p.Spread || p.PreemptAfter > 0) {
+	if p.Spread || p.PreemptAfter > 0 {
+		r.startWatching(e)
+	}
+}
+
+func (r *rebalancer) startWatching(e *entry) {
+	if !e.watched {
 		e.watched = true
 		r.watched = append(r.watched, e)
 	}
 }
 
 // noteChange handles a change of an id's claims. It schedules a pass if the rebalancer watches the id.
-func (r *rebalancer) noteChange(e *entry) {
+func (r *rebalancer) noteChange(e *entry, clk clock) {
+	if holder := e.holder(); holder != nil && holder.peer.keepsDroppingOut(clk) {
+		r.startWatching(e)
+	}
 	if e.watched {
 		r.passAt = 0
 	}
@@ -176,7 +186,8 @@ func (r *rebalancer) takeCandidate() *entry {
 }
 
 // target returns the waiting claim to which an id should move now, or nil. The second result is true if the id
-// should move because that claim has a higher priority, and false if it should move to balance the load.
+// should move because that claim has a higher priority or the holder keeps dropping out, and false if it should move
+// to balance the load.
 //
 // A claim qualifies only after it has waited for some time. If that time is not over yet, target schedules a
 // pass for its end.
@@ -196,6 +207,9 @@ func (r *rebalancer) target(e *entry, nodesChangedAt time.Duration, clk clock) (
 		if !c.isLease() && c.rank(clk).Last {
 			r.schedulePass(c.candidate(clk).LastUntil(), clk.now)
 		}
+	}
+	if holder.peer.keepsDroppingOut(clk) && !next.rank(clk).Last {
+		return next, true
 	}
 	if c := next.candidate(clk); c.MayPreempt(holder.holderRank()) && r.isDue(c.PreemptsAt(), clk.now) {
 		return next, true
@@ -239,7 +253,10 @@ func (r *rebalancer) schedulePass(t, now time.Duration) {
 
 func (r *rebalancer) start(e *entry, to *peer, now time.Duration) {
 	holder := e.holder()
-	m := move{entry: e, won: holder.Won, pins: holder.pins, from: holder.peer, to: to, load: holder.load(), askedAt: now}
+	m := move{
+		entry: e, won: holder.Won, pins: holder.pins, stream: holder.peer.follower.stream,
+		from: holder.peer, to: to, load: holder.load(), askedAt: now,
+	}
 	m.from.movingLoad.Remove(m.load)
 	m.to.movingLoad.Add(m.load)
 	r.moves = append(r.moves, m)
@@ -247,12 +264,12 @@ func (r *rebalancer) start(e *entry, to *peer, now time.Duration) {
 }
 
 // tryEndMove reports whether the move is over, and if so removes its effect on the peers' expected loads. A
-// move is over when the old lease has ended. It is also over, and is canceled, if moveTimeout has passed or
-// the holder has pinned the lease since the request.
+// move is over when the old lease has ended. It is also over, and is canceled, if moveTimeout has passed, or
+// if the holder has pinned the lease or lost its stream since the request.
 func (r *rebalancer) tryEndMove(m move, now time.Duration) bool {
 	holder := m.entry.holder()
 	if isUnmoved := holder != nil && holder.peer == m.from && holder.Won == m.won; isUnmoved {
-		if holder.pins == m.pins && now-m.askedAt < moveTimeout {
+		if holder.pins == m.pins && m.from.follower.stream == m.stream && now-m.askedAt < moveTimeout {
 			return false
 		}
 		m.entry.cancelMove(m.to)

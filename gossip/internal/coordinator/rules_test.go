@@ -67,7 +67,7 @@ func (s *scenario) want(all ...*process) {
 		l := &simLease{}
 		p.wants["id"] = l
 		p.input(func() {
-			l.number = p.node.AcquireWith("id", highlander.AcquireOptions{StopWithin: cmp.Or(s.stopWithin, stopWithin)})
+			l.number = p.node.Acquire("id", highlander.AcquireOptions{StopWithin: cmp.Or(s.stopWithin, stopWithin)})
 		})
 	}
 }
@@ -344,7 +344,7 @@ func TestNodesWithoutADirectWayToTheCoordinatorAreServed(t *testing.T) {
 func TestNodeConnectsAnewToACoordinatorThatHasMoved(t *testing.T) {
 	for name, tell := range map[string]func(n *Node, a Peer){
 		"by a greeting":   func(n *Node, a Peer) { n.Heard(a, 0) },
-		"from memberlist": (*Node).AddrChanged,
+		"from memberlist": (*Node).Updated,
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := New(Peer{Name: "b", Born: 2}, 0, PeerTimeout)
@@ -371,7 +371,7 @@ func TestCoordinatorStopsWaitingForANodeThatOpensNoStream(t *testing.T) {
 	n := New(Peer{Name: "a", Born: 1}, 0, PeerTimeout)
 	b := Peer{Name: "b", Born: 2}
 	n.Listed(b)
-	n.Acquire("id", "")
+	n.Acquire("id", highlander.AcquireOptions{})
 	for now := time.Duration(0); now < time.Minute; now += TickEvery {
 		n.Advance(now)
 		n.Heard(b, 0)
@@ -428,9 +428,9 @@ func TestNodeThatAMoveNamesIsNext(t *testing.T) {
 // The program of the holder waits for the id itself, and longer than the other node.
 func TestMoveIsToAnotherNode(t *testing.T) {
 	n := New(Peer{Name: "a", Born: 1}, 0, PeerTimeout)
-	first := n.Acquire("id", "")
+	first := n.Acquire("id", highlander.AcquireOptions{})
 	n.Ready()
-	n.Acquire("id", "")
+	n.Acquire("id", highlander.AcquireOptions{})
 	n.Receive(n.Accept(), Message{Hello: &Hello{From: Peer{Name: "b", Born: 2}}, Claims: []Claim{{Number: 1, ID: "id", Since: n.Clock() + 1}}})
 	n.Ready()
 	holders, _ := n.Holders("id")
@@ -456,7 +456,7 @@ func TestHolderOfTheLargerSideStaysThoughItWasNeverMissed(t *testing.T) {
 	n.Listed(c)
 	comes(b, "")
 	comes(c, "")
-	n.Acquire("id", "")
+	n.Acquire("id", highlander.AcquireOptions{})
 	granted := n.Ready().Granted
 	if len(granted) != 1 {
 		t.Fatalf("a has %v", granted)

@@ -254,7 +254,7 @@ func (r *run) want(p *process, id string) {
 		l := &simLease{asked: r.now}
 		p.wants[id] = l
 		p.input(func() {
-			l.number = p.node.AcquireWith(id, highlander.AcquireOptions{Placement: r.features.placement(p), StopWithin: r.stopWithin})
+			l.number = p.node.Acquire(id, highlander.AcquireOptions{Placement: r.features.placement(p), StopWithin: r.stopWithin})
 		})
 	}
 }

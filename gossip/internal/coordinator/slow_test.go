@@ -3,6 +3,8 @@ package coordinator
 import (
 	"testing"
 	"time"
+
+	"highlander"
 )
 
 const patience = 30 * sec
@@ -127,10 +129,10 @@ func TestOnlyTheIDsOfASlowNodeWaitForIt(t *testing.T) {
 	s, nodes := patientCluster(t, 4)
 	first, slow, holder, next := nodes[0], nodes[1], nodes[2], nodes[3]
 	slow.wants["its own"] = &simLease{}
-	slow.input(func() { slow.node.Acquire("its own", "") })
+	slow.input(func() { slow.node.Acquire("its own", highlander.AcquireOptions{}) })
 	s.wantInTurn(holder, slow, next)
 	first.wants["its own"] = &simLease{}
-	first.input(func() { first.node.Acquire("its own", "") })
+	first.input(func() { first.node.Acquire("its own", highlander.AcquireOptions{}) })
 
 	slow.frozen = true
 	s.loseStream(slow)
@@ -276,7 +278,7 @@ func TestNoIDIsGivenAwayBesideAnUnreadableMember(t *testing.T) {
 		return len(n.Ready().Granted) > 0
 	}
 	n.ListedUnreadable("b")
-	n.Acquire("id", "")
+	n.Acquire("id", highlander.AcquireOptions{})
 	if grantsAt(time.Hour) {
 		t.Fatal("the id was given away while the member was listed")
 	}

@@ -328,6 +328,7 @@ func TestWhichFreeIDsWaitForAnOutsider(t *testing.T) {
 	const contactAt, soleSince, now = 10 * sec, 20 * sec, 21 * sec
 	const wait = contactAt + silence + time.Minute
 	held := Record{Last: LastLease{Node: "outsider"}}
+	heldEarlier := Record{Last: LastLease{Node: "other"}, Ends: []End{{Node: "outsider", Guessed: true}}}
 	for name, c := range map[string]struct {
 		isListed bool
 		leases   map[string]time.Duration
@@ -335,11 +336,13 @@ func TestWhichFreeIDsWaitForAnOutsider(t *testing.T) {
 		since    time.Duration // see vacancy
 		want     time.Duration
 	}{
-		"one in its record":                  {isListed: true, record: held, want: wait},
-		"one that it had on the list":        {isListed: true, leases: map[string]time.Duration{"id": 2 * time.Minute}, want: wait + time.Minute},
-		"no other, if its leases are known":  {isListed: true, want: longAgo},
-		"one that was free before it lapsed": {since: 13 * sec, want: wait},
-		"none that was held afterwards":      {since: 15 * sec, want: longAgo},
+		"one in its record":                     {isListed: true, record: held, want: wait},
+		"one that it had on the list":           {isListed: true, leases: map[string]time.Duration{"id": 2 * time.Minute}, want: wait + time.Minute},
+		"none that another node has held since": {isListed: true, record: heldEarlier, want: longAgo},
+		"one whose end is only a guess":         {record: heldEarlier, since: 15 * sec, want: wait},
+		"no other, if its leases are known":     {isListed: true, want: longAgo},
+		"one that was free before it lapsed":    {since: 13 * sec, want: wait},
+		"none that was held afterwards":         {since: 15 * sec, want: longAgo},
 	} {
 		out := newOutsiders(PeerTimeout)
 		out.completeSince, out.soleSince = longAgo, soleSince
@@ -402,7 +405,19 @@ func TestVacancyIsDatedAtTheLastTimeAtWhichTheLeaseWasValid(t *testing.T) {
 			s.release(holder)
 			return s.now
 		},
+		"the next coordinator has had no stream with it": func(s *netsplit, coordinator, holder *process) time.Duration {
+			grantedAt := s.now
+			s.pass(sec)
+			coordinator.frozen = true
+			s.after(10*sec, coordinator.wake)
+			s.pass(sec)
+			holder.kill()
+			return grantedAt
+		},
 		"a frozen coordinator reads the last heartbeat": func(s *netsplit, coordinator, holder *process) time.Duration {
+			s.hosts[3].isOlder = true // the coordinator cannot step back beside that node
+			s.node(coordinator)
+			s.pass(sec)
 			coordinator.frozen = true
 			s.after(10*sec, coordinator.wake)
 			s.pass(sec)

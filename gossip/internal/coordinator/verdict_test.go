@@ -21,6 +21,7 @@ var (
 	ruleProgress   = suite.Rule{Kind: suite.Waits, Name: "every wait ends"}
 	ruleRecords    = suite.Rule{Kind: suite.Waits, Name: "all nodes and folders end with the same, true records"}
 	ruleLargerSide = suite.Rule{Kind: suite.Waits, Name: "the holder of the larger side stays"}
+	ruleSickHost   = suite.Rule{Kind: suite.Waits, Name: "a sick host does not hold up the sound ones"}
 	ruleRest       = suite.Rule{Kind: suite.Waits, Name: "placement comes to rest"}
 )
 

@@ -42,6 +42,10 @@ type world struct {
 	onReady   func(p *process, r Ready) // may be nil
 	onAccept  func(*end)                // called with the end that has accepted a stream, before a message arrives
 	onStart   func(p *process)          // before its first input; may be nil
+
+	// Faults of single packets and checks; both may be nil.
+	losesPacket   func(from, to *host) bool
+	greetingDelay func(from, to *process) (long time.Duration, isSent bool)
 }
 
 // host is a place for one process. With world.ports it is one port of a machine.
@@ -49,6 +53,7 @@ type host struct {
 	number  int
 	on      bool
 	rejects bool          // a firewall refuses packets and new connections from other machines
+	isOlder bool          // its nodes do not step back, like those of release 0.8
 	skew    time.Duration // of its clock
 	process *process      // that runs there, or nil
 }
@@ -186,6 +191,9 @@ func (w *world) start(h *host, leases leaseEvents) *process {
 		p.name = fmt.Sprintf("h%d#%s", w.machineOf(h), p.name)
 	}
 	self := Peer{Name: p.name, Born: int64(w.now + h.skew), Addr: strconv.Itoa(h.number), Patience: w.patience, Quorum: w.quorum}
+	if w.quorum > 1 && !h.isOlder {
+		self.SteadySince = self.Born
+	}
 	if w.ports > 0 {
 		self.HostID = fmt.Sprint("m", w.machineOf(h))
 		self.Addr = self.HostID + ":" + self.Addr
@@ -404,32 +412,56 @@ func (p *process) check(to Peer) {
 			p.notFound(to, q)
 			return
 		}
-		askedAt := p.w.now
+		askedAt, long, isSent := p.w.now, time.Duration(0), true
+		if p.w.greetingDelay != nil {
+			long, isSent = p.w.greetingDelay(p, q)
+		}
+		if !isSent {
+			return
+		}
+
 		p.awaits[q.name]++
-		q.accept(func() {
+		arrive := func() {
 			if p.awaits[q.name]--; p.awaits[q.name] == 0 {
 				delete(p.awaits, q.name)
 			}
-			q.input(func() {
-				q.node.Heard(p.node.members.self.Peer, p.node.Clock())
-				if dead != "" {
-					q.node.Refused(dead, true)
+			if long < p.checkTimeout() {
+				q.answerCheck(p, askedAt, dead)
+			}
+		}
+		if long == 0 {
+			q.accept(arrive)
+		} else {
+			p.w.after(min(long, p.checkTimeout()), func() { q.accept(arrive) })
+		}
+	}, func() {})
+}
+
+// checkTimeout is how long a check waits for the answer once it has connected.
+func (p *process) checkTimeout() time.Duration { return 5*sec + p.w.patience }
+
+// answerCheck receives the greeting of a check, and answers it. dead is the result of the sender's DeadPredecessor.
+func (p *process) answerCheck(from *process, askedAt time.Duration, dead string) {
+	p.input(func() {
+		p.node.Heard(from.node.members.self.Peer, from.node.Clock())
+		if dead != "" {
+			p.node.Refused(dead, true)
+		}
+	})
+	if p.node.Shuns(from.name) {
+		return
+	}
+	answer, clock := p.node.members.self.Peer, p.node.Clock()
+	p.w.after(p.w.delay(), func() {
+		from.run(func() {
+			from.input(func() {
+				from.node.CheckAnswered(answer, clock, askedAt)
+				if from.sees[p] { // as in Cluster.meet
+					from.node.Listed(answer)
 				}
 			})
-			if q.node.Shuns(p.name) {
-				return
-			}
-			answer, clock := q.node.members.self.Peer, q.node.Clock()
-			p.w.after(p.w.delay(), func() {
-				p.run(func() {
-					p.input(func() {
-						p.node.Heard(answer, clock)
-						p.node.Answered(answer.Name, askedAt, false)
-					})
-				})
-			})
 		})
-	}, func() {})
+	})
 }
 
 // ping sends a packet to a node, which answers if it takes the sender for a member.
@@ -437,7 +469,7 @@ func (p *process) ping(to Peer) {
 	askedAt, isStarved := p.w.now, p.node.IsStarved()
 	p.sendPacket(to, func(q *process) {
 		if sender, answer := q.node.Pinged(p.name, isStarved); answer {
-			q.sendPacket(sender, func(*process) { p.node.Answered(q.name, askedAt, isStarved) })
+			q.sendPacket(sender, func(*process) { p.node.PingAnswered(q.name, askedAt, isStarved) })
 		}
 	})
 }
@@ -445,7 +477,7 @@ func (p *process) ping(to Peer) {
 // sendPacket calls receive as an input of a node, unless the packet is lost.
 func (p *process) sendPacket(to Peer, receive func(q *process)) {
 	w, port := p.w, p.w.hostOf(to)
-	if w.cut[p.host.number][port.number] || w.isRejected(p.host, port) {
+	if w.cut[p.host.number][port.number] || w.isRejected(p.host, port) || w.losesPacket != nil && w.losesPacket(p.host, port) {
 		return
 	}
 	w.after(w.delay(), func() {

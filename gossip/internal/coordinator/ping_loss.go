@@ -1,0 +1,33 @@
+package coordinator
+
+import "time"
+
+// The steps of pingLoss.level. It reaches lossLimit after about 8 s if a link loses half of its packets in each
+// direction, and after 18 s if it does so in one direction.
+const (
+	lossPerPing   = 3
+	lossPerAnswer = 4
+	lossLimit     = 54
+	maxLoss       = lossLimit * 3 / 2
+)
+
+// pingLoss estimates whether the link to a peer loses many packets. Time-outs do not show that: a connection over
+// such a link mostly stays open, and the peer only looks slow. A peer that is really slow answers all pings in the end.
+type pingLoss struct {
+	level      int           // grows while the peer answers fewer than three of four pings, and shrinks otherwise
+	pingedByAt time.Duration // when the peer's last ping arrived
+}
+
+func (l *pingLoss) notePing() { l.level = min(l.level+lossPerPing, maxLoss) }
+
+func (l *pingLoss) noteAnswer() { l.level = max(l.level-lossPerAnswer, 0) }
+
+func (l *pingLoss) notePingedBy(now time.Duration) { l.pingedByAt = now }
+
+func (l *pingLoss) reset() { l.level = 0 }
+
+// isHigh reports whether the link loses many packets. It is false if none of the peer's own pings has arrived for a
+// time-out: the peer is then frozen or cut off, or a firewall passes only TCP.
+func (l *pingLoss) isHigh(timeout, now time.Duration) bool {
+	return l.level >= lossLimit && now-l.pingedByAt < timeout
+}
