@@ -184,3 +184,16 @@ func TestRestartBesideDeadHostsDoesNotChangeTheCoordinator(t *testing.T) {
 		s.allFollow(s.nodes[0])
 	}
 }
+
+// If the coordinator went on without that follower, it would have to assume that it still answers the holder.
+func TestLateFollowerThatTheQuorumNeedsIsAwaited(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	holder := s.wantAll(2)
+	s.cutOffAtOnce(2)
+	late := s.nodes[1].ends[s.nodes[1].node.Upstream()]
+	late.accepted = false
+	s.after(3*sec, func() { late.accepted = true })
+	if took := s.untilItRunsBeside(holder); took > silence+stopWithin+sec {
+		t.Errorf("the take-over has taken %v", took)
+	}
+}
