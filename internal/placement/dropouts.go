@@ -1,6 +1,13 @@
 package placement
 
-import "highlander/internal/hooks"
+import (
+	"time"
+
+	"highlander/internal/hooks"
+)
+
+// minDropoutGap is how far apart two dropouts are at least. A node can be seen to return more than once.
+const minDropoutGap = 3 * time.Second
 
 // Dropouts decides whether a node is sick. A node drops out when it is cut off or stalled for long enough to lose
 // its leases, whether it has any or not, while another node stays connected. After two dropouts within
@@ -12,7 +19,7 @@ type Dropouts[T Instant] struct {
 
 // Note counts a dropout.
 func (d *Dropouts[T]) Note(now T) {
-	isRepeated := d.IsRecent(now)
+	isRepeated := d.IsRecent(now) && d.recentUntil-now <= T(hooks.DemotionAfterFailure-minDropoutGap)
 	d.recentUntil = now + T(hooks.DemotionAfterFailure)
 	if isRepeated {
 		d.lastUntil = d.recentUntil

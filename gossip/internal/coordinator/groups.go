@@ -1,6 +1,9 @@
 package coordinator
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // groups tracks which side of a netsplit each node was on, so that the holder from the larger side keeps its
 // lease when the sides meet (rule Conflict).
@@ -42,8 +45,7 @@ func (g *groups) admit(p *peer, s Stream, stated string) {
 		// would have closed that stream if it had timed p out. So keep p in its group.
 	case followsSelf && !g.leads(p):
 		// p still counts itself in this node's group, but this node has timed p out. Put p into a separate group.
-		// The name of that group contains a space, so that it cannot be the name of any coordinator.
-		p.group = "before " + stated
+		p.group = timedOutOf(stated)
 	default:
 		p.group = stated
 	}
@@ -99,6 +101,27 @@ func (g *groups) sizes(m *members) (sizes map[string]int, complete bool) {
 func (g *groups) canDecideWithout(p *peer) bool {
 	return (p.contact.slow || p.contact.late) && g.leads(p) && g.leads(g.self)
 }
+
+// noteDropouts counts a dropout for each node that returns from a netsplit to a larger group that has stayed
+// together. The nodes that this node has timed out are no such group, and neither is its own group if wasCutOff is
+// true. sizes is the result of groups.sizes. Call it before groups.merge.
+func (g *groups) noteDropouts(peers []*peer, sizes map[string]int, wasCutOff bool, now time.Duration) {
+	largest := 0
+	for group, size := range sizes {
+		if group != timedOutOf(g.self.Name) && (group != g.own() || !wasCutOff) {
+			largest = max(largest, size)
+		}
+	}
+	for _, p := range peers {
+		if p.follower.claimsKnown && p.group != "" && sizes[p.group] < largest {
+			p.dropouts.Note(now)
+		}
+	}
+}
+
+// timedOutOf returns the group of the followers that a coordinator has timed out. Its name contains a space, so
+// that it cannot be the name of any coordinator.
+func timedOutOf(coordinator string) string { return "before " + coordinator }
 
 // merge puts all connected followers into this node's group, and returns the message that tells them so. The
 // message also names the nodes in g.newcomers. A follower that later becomes the coordinator then knows that it

@@ -33,7 +33,8 @@ type peer struct {
 	follower follower // what this node, as a coordinator, knows about the peer
 
 	// Owned by groups.
-	group string
+	group    string
+	dropouts placement.Dropouts[time.Duration]
 
 	// Owned by the list.
 	claims map[uint64]*claim // by number

@@ -92,6 +92,7 @@ func (c *claim) candidate(clk clock) placement.Candidate[time.Duration] {
 	return placement.Candidate[time.Duration]{
 		Placement:    c.Placement,
 		WaitingSince: clk.toLocal(c.Since),
+		SickUntil:    c.peer.dropouts.LastUntil(),
 		ArrivedAt:    c.peer.arrivedAt,
 		Inherited:    clk.toLocal(max(c.inherited, c.peer.lastUntil, c.Since)),
 	}

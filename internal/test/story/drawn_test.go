@@ -59,6 +59,8 @@ func TestDrawnEmbeddedStories(t *testing.T) { playSeeds(t, DrawEmbedded, *embedd
 
 func TestDrawnSickStories(t *testing.T) { playSeeds(t, DrawSick, *sickSeeds) }
 
+func TestDrawnSickEmbeddedStories(t *testing.T) { playSeeds(t, DrawSickEmbedded, *embeddedSeeds/3) }
+
 // playSeeds returns how many stories of a range of seeds it has played, and in how many a node has rested.
 func playSeeds(t *testing.T, draw func(seed uint64) Story, count uint64) (played, rested int64) {
 	if *oneSeed != 0 {

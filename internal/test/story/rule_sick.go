@@ -68,8 +68,12 @@ func (c sickRule) checkWorker(w Worker, settled Span) {
 
 // checkTicks requires that each tick starts in time, unless it falls into a restart.
 func (c sickRule) checkTicks(job Job, settled Span) {
-	for tick := job.tickAfter(settled.From); tick+handOverTime < settled.To; tick += job.Every {
-		due := Span{tick, tick + handOverTime}
+	delay := handOverTime
+	if isOldest := c.Sickness.Host == hosts[0]; isOldest && c.cluster.NoQuorum {
+		delay += lapseTime // it is the coordinator again after each return, so saves wait until it has timed out
+	}
+	for tick := job.tickAfter(settled.From); tick+delay < settled.To; tick += job.Every {
+		due := Span{tick, tick + delay}
 		hasStarted := slices.ContainsFunc(c.runs[job.ID], func(r *Run) bool { return r.Tick == tick && due.contains(r.From) })
 		isRestarting := slices.ContainsFunc(c.Processes, func(p *Process) bool { return Span{p.Stopping, p.To}.overlaps(due) })
 		if !hasStarted && !isRestarting {

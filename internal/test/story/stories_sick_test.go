@@ -57,6 +57,16 @@ func TestHostThatStaysSickDoesNotPreemptAgain(t *testing.T) {
 	})
 }
 
+func TestSickEmbeddedHostDoesNotPreemptAgain(t *testing.T) {
+	for name, c := range map[string]Cluster{"quorum": {NoPorts: true}, "no quorum": {NoPorts: true, NoQuorum: true}} {
+		t.Run(name, func(t *testing.T) {
+			s := sickFrom30s(placedWorker(returnsToA), Sicken{Host: "a", Link: Flaps, Down: 15 * second, Up: 25 * second, Times: 2}, 3*minute)
+			s.Cluster = c
+			playOn(t, withEmbedded()[len(allKinds):], s, func(t *testing.T, j *Journal) { expectHosts(t, j, "worker", "abac") })
+		})
+	}
+}
+
 func TestPreemptionIsCountedFromTheReturnOfTheNode(t *testing.T) {
 	oneCut := Sicken{Host: "a", Link: Flaps, Down: 15 * second, Times: 1}
 	playOn(t, servers, sickFrom30s(placedWorker(returnsToA), oneCut, minute), func(t *testing.T, j *Journal) {
