@@ -280,6 +280,10 @@ func (d *detector) hasTimedOut(p *peer, m *members, now time.Duration) bool {
 	if isStarved || p.contact.slowAt >= p.contact.claimsDueSince {
 		claimsTimeout += patience
 	}
+	// Over a lossy link, a peer can keep answering checks for a long time before its claims get through.
+	if m.areAlike && p.isSick(now) && !isStarved {
+		claimsTimeout = d.timeout
+	}
 	if isStarved || d.isAccepting(p, now) {
 		answerTimeout = max(answerTimeout, patience-d.earlierSilence(p))
 	}

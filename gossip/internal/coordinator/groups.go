@@ -71,13 +71,13 @@ func (g *groups) sizes(m *members) (sizes map[string]int, complete bool) {
 	}
 
 	sizes = map[string]int{}
-	allKnown := true
+	hasSlow := false
 	for _, host := range m.hosts() {
 		for i, p := range host {
 			if !p.follower.claimsKnown && !g.canDecideWithout(p) {
 				return nil, false
 			}
-			allKnown = allKnown && p.follower.claimsKnown
+			hasSlow = hasSlow || !p.follower.claimsKnown && !p.contact.late
 			if isCounted := slices.ContainsFunc(host[:i], func(q *peer) bool { return q.group == p.group }); !isCounted {
 				sizes[p.group]++
 			}
@@ -85,11 +85,11 @@ func (g *groups) sizes(m *members) (sizes map[string]int, complete bool) {
 	}
 	delete(sizes, "")
 
-	// If some claims are still unknown here, they belong to a slow or late node. The coordinator may go on without them
-	// only if there is a single group. When several groups meet, the slow node may have been in any of them, and
-	// may hold leases from another coordinator. Its leases also need new tokens, as all leases do when groups
-	// meet (rule Token).
-	return sizes, allKnown || len(sizes) == 1
+	// The coordinator may go on without a slow node only if there is a single group. When several groups meet, the
+	// slow node may have been in any of them, and may hold leases from another coordinator. Its leases also need new
+	// tokens, as all leases do when groups meet (rule Token). Neither applies to a late node, because only the sole
+	// coordinator calls a node late.
+	return sizes, !hasSlow || len(sizes) == 1
 }
 
 // canDecideWithout reports whether the coordinator may grant ids before p has resent its claims (rules Skip slow

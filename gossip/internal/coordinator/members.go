@@ -72,7 +72,7 @@ func (m *members) learn(q Peer, now time.Duration) *peer {
 	if p := m.find(q.Name); p != nil {
 		p.Release, p.Patience = cmp.Or(p.Release, q.Release), cmp.Or(p.Patience, q.Patience)
 		p.Quorum = cmp.Or(p.Quorum, q.Quorum)
-		m.noteSteadySince(p, q.SteadySince)
+		m.noteSteadySince(p, q.SteadySince, now)
 		p.Folder, p.FolderPath = cmp.Or(p.Folder, q.Folder), cmp.Or(p.FolderPath, q.FolderPath)
 		if p.HostID == "" && q.HostID != "" {
 			p.HostID, m.byHost = q.HostID, nil

@@ -21,8 +21,6 @@ type peer struct {
 	learntAt  time.Duration // when this node first learnt of the peer, whose process had started by then
 	arrivedAt time.Duration // learntAt, or when the peer last returned after being gone
 
-	lastUntil int64 // the cluster time until which the peer's claims are last in line, because it keeps dropping out
-
 	// hostDeaths counts the recent deaths on the peer's host, as of arrivedAt. A death is recent for
 	// placement.FlapMemory. The higher the count, the longer the rebalancer waits before it moves ids to the peer
 	// to balance the load.
@@ -33,7 +31,9 @@ type peer struct {
 	follower follower // what this node, as a coordinator, knows about the peer
 
 	// Owned by groups.
-	group    string
+	group string
+
+	// Owned by members if they are alike, and otherwise by groups (rule Sick host).
 	dropouts placement.Dropouts[time.Duration]
 
 	// Owned by the list.
@@ -68,8 +68,7 @@ func (p *peer) owesHello() bool {
 	return p.follower.isConnected() && p.follower.hellosDue > 0 && !p.contact.slow
 }
 
-// keepsDroppingOut reports whether the peer should not hold an id that another node can take (rule Step back).
-func (p *peer) keepsDroppingOut(clk clock) bool { return clk.cluster() < p.lastUntil }
+func (p *peer) isSick(now time.Duration) bool { return now < p.dropouts.LastUntil() }
 
 func (p *peer) sortedClaims() []*claim {
 	return slices.SortedFunc(maps.Values(p.claims), func(a, b *claim) int { return cmp.Compare(a.Number, b.Number) })

@@ -7,6 +7,7 @@ import (
 
 	"highlander"
 	"highlander/internal/base/nodename"
+	"highlander/internal/hooks"
 	"highlander/internal/placement"
 )
 
@@ -94,7 +95,7 @@ func (c *claim) candidate(clk clock) placement.Candidate[time.Duration] {
 		WaitingSince: clk.toLocal(c.Since),
 		SickUntil:    c.peer.dropouts.LastUntil(),
 		ArrivedAt:    c.peer.arrivedAt,
-		Inherited:    clk.toLocal(max(c.inherited, c.peer.lastUntil, c.Since)),
+		Inherited:    clk.toLocal(max(c.inherited, c.Since)),
 	}
 }
 
@@ -102,6 +103,12 @@ func (c *claim) rank(clk clock) placement.Rank { return c.candidate(clk).Rank(cl
 
 func (c *claim) holderRank() placement.Rank {
 	return placement.HolderRank(c.Placement, c.probationEnd != 0)
+}
+
+// mustYield reports whether the holder c should hand its id over because its node is sick. A lease that has begun since
+// the last drop-out stays: no better node was waiting, or an operator has moved it there.
+func (c *claim) mustYield(clk clock) bool {
+	return c.peer.isSick(clk.now) && clk.toLocal(c.Won) < c.peer.dropouts.LastUntil()-hooks.DemotionAfterFailure
 }
 
 // isMovable reports whether placement may ask the holder c to release its lease.

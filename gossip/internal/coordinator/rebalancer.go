@@ -23,7 +23,7 @@ const (
 )
 
 // rebalancer decides which leases the coordinator asks to move, to implement the placement options Spread and
-// PreemptAfter, and to relieve a node that keeps dropping out of its quorum.
+// PreemptAfter, and to relieve a sick node.
 //
 // It works in passes. A pass starts only after something has changed, or at a time that an earlier pass has
 // scheduled, for example when a claim will have waited for PreemptAfter. A pass has two steps:
@@ -78,9 +78,10 @@ func (r *rebalancer) startWatching(e *entry) {
 	}
 }
 
-// noteChange handles a change of an id's claims. It schedules a pass if the rebalancer watches the id.
+// noteChange handles a change of an id's claims. It schedules a pass if the rebalancer watches the id, as it
+// does from now on if the holder is sick.
 func (r *rebalancer) noteChange(e *entry, clk clock) {
-	if holder := e.holder(); holder != nil && holder.peer.keepsDroppingOut(clk) {
+	if holder := e.holder(); holder != nil && holder.mustYield(clk) {
 		r.startWatching(e)
 	}
 	if e.watched {
@@ -186,7 +187,7 @@ func (r *rebalancer) takeCandidate() *entry {
 }
 
 // target returns the waiting claim to which an id should move now, or nil. The second result is true if the id
-// should move because that claim has a higher priority or the holder keeps dropping out, and false if it should move
+// should move because that claim has a higher priority or the holder is sick, and false if it should move
 // to balance the load.
 //
 // A claim qualifies only after it has waited for some time. If that time is not over yet, target schedules a
@@ -208,7 +209,7 @@ func (r *rebalancer) target(e *entry, nodesChangedAt time.Duration, clk clock) (
 			r.schedulePass(c.candidate(clk).LastUntil(), clk.now)
 		}
 	}
-	if holder.peer.keepsDroppingOut(clk) && !next.rank(clk).Last {
+	if holder.mustYield(clk) && !next.rank(clk).Last {
 		return next, true
 	}
 	if c := next.candidate(clk); c.MayPreempt(holder.holderRank()) && r.isDue(c.PreemptsAt(), clk.now) {

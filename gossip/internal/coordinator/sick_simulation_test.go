@@ -44,19 +44,19 @@ const (
 
 // sickness is the profile of a sickRun.
 type sickness struct {
-	kind       string
-	begin      func(*sickRun)
-	isSlow     bool // the machine works for most of the time, so the job may be interrupted twice, at any time
-	takesTurns bool // the processes of the machine do not find out at the same time that they are sick
+	kind      string
+	begin     func(*sickRun)
+	isSlow    bool // the machine works for most of the time, so it may interrupt the work twice
+	isPartial bool // some traffic passes all the time
 }
 
 var sicknesses = []sickness{
 	{kind: "flaps", begin: (*sickRun).flap},
 	{kind: "flaps slowly", begin: (*sickRun).flap, isSlow: true},
 	{kind: "stalls", begin: (*sickRun).keepStalling},
-	{kind: "loses packets", begin: (*sickRun).losePackets},
-	{kind: "passes only pings", begin: (*sickRun).passOnlyPings, takesTurns: true},
-	{kind: "passes only small packets", begin: (*sickRun).blockStreams, takesTurns: true},
+	{kind: "loses packets", begin: (*sickRun).losePackets, isPartial: true},
+	{kind: "passes only pings", begin: (*sickRun).passOnlyPings, isPartial: true},
+	{kind: "passes only small packets", begin: (*sickRun).blockStreams, isPartial: true},
 }
 
 // sickRoles choose the process whose machine falls sick.
@@ -91,7 +91,7 @@ func TestSimulationWithASickHost(t *testing.T) {
 					ticks, judgedTicks = append(ticks, s.ticks...), append(judgedTicks, s.judged(s.ticks)...)
 					handOvers = append(handOvers, s.judged(s.handOvers)...)
 				}
-				t.Logf("%d seeds, %d bad; ticks: %.1f%%, after a minute %.1f%%; hand-overs after a minute: %.1f%%", len(all), bad,
+				t.Logf("%d seeds, %d bad; ticks: %.1f%%, judged %.1f%%; judged hand-overs: %.1f%%", len(all), bad,
 					percentDone(ticks), percentDone(judgedTicks), percentDone(handOvers))
 			})
 		}
@@ -106,11 +106,12 @@ func newSickRun(p sickness, seed uint64) *sickRun {
 	}
 	s.ids, s.onReady = []string{jobID, relayID}, s.observeWork
 	s.down, s.up, s.loss = 5*sec+s.draw(10*sec), 200*ms+s.draw(15*sec), 0.4+s.faults.Float64()/5
-	if s.judgedFrom = sickAt + time.Minute; p.takesTurns && shape.perHost > 0 {
-		s.judgedFrom += time.Minute // each process of the machine is the coordinator in turn: see the known limits
+	if s.judgedFrom = sickAt + time.Minute; p.isPartial && shape.perHost > 0 {
+		s.judgedFrom += time.Minute // the processes of the machine drop out one by one: see the known limits
 	}
 	if s.lasts = s.judgedFrom + 45*sec; p.isSlow {
 		s.up, s.lasts = 30*sec+s.draw(time.Minute), sickAt+5*time.Minute
+		s.judgedFrom = sickAt + 2*(s.down+s.up)
 	}
 
 	s.after(5*sec, func() {
@@ -137,12 +138,6 @@ func (s *sickRun) playOut() {
 	for len(s.violations) == 0 && s.next(s.lasts+tickEvery) {
 	}
 
-	if s.isSlow {
-		if count := countInterruptions(s.ticks); count > 2 {
-			s.violation(ruleSickHost, "the job was interrupted %d times", count)
-		}
-		return
-	}
 	if done := percentDone(s.judged(s.ticks)); done < 95 {
 		s.violation(ruleSickHost, "%.0f%% of the ticks ran on a sound host", done)
 	}
@@ -163,15 +158,6 @@ func percentDone(attempts []attempt) float64 {
 		}
 	}
 	return 100 * float64(done) / float64(len(attempts))
-}
-
-func countInterruptions(ticks []attempt) (count int) {
-	for i, tick := range ticks {
-		if !tick.isDone && (i == 0 || ticks[i-1].isDone) {
-			count++
-		}
-	}
-	return count
 }
 
 // The work.
@@ -253,7 +239,7 @@ func (s *sickRun) holdSickStreams(delay func() time.Duration) {
 		if e.accepted && s.crossesSickLink(e.owner.host, e.other.owner.host) {
 			if long := delay(); long > 0 {
 				e.accepted = false
-				s.after(long, func() { e.accepted = true })
+				s.after(long+ms, func() { e.accepted = true }) // not at the moment of the next hold
 			}
 		}
 	}

@@ -116,12 +116,12 @@ func TestNewSideIsSoleOnlyAfterATimeOut(t *testing.T) {
 	s.until("a sole coordinator", s.nodes[1].node.outsiders.isSole)
 }
 
-func TestHelloFromAnotherGroupMeansThatThereWasARival(t *testing.T) {
+func TestHelloFromAnUnknownGroupMeansThatThereWasARival(t *testing.T) {
 	s := newNetsplit(t, 3, 2, 1)
 	coordinator, follower := s.nodes[0].node, s.nodes[1].node.members.self.Peer
-	for _, group := range []string{"", s.nodes[0].name, "a coordinator of release 0.7"} {
+	for _, group := range []string{"", s.nodes[0].name, s.nodes[2].name, "a coordinator of release 0.7"} {
 		coordinator.Receive(coordinator.Accept(), Message{Hello: &Hello{From: follower, Group: group}, Clock: coordinator.Clock()})
-		if want := group == "" || group == s.nodes[0].name; coordinator.outsiders.isSole() != want {
+		if want := group != "a coordinator of release 0.7"; coordinator.outsiders.isSole() != want {
 			t.Errorf("after a Hello from the group %q, isSole is %t", group, !want)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"highlander/internal/placement"
 )
 
 // This file contains the order in which the members become the coordinator, and how a node that drops out of its
@@ -11,9 +13,6 @@ import (
 //
 // Only a node itself changes its Peer.SteadySince, and only upwards. So a node may overrate another node's place in
 // the order, but never its own, and the overrated node corrects the mistake when it answers a greeting or a Hello.
-
-// dropOutMemory is how long a drop-out counts against a node.
-const dropOutMemory = time.Minute
 
 // elect makes the first peer in the order that is not gone the coordinator, and returns the previous coordinator
 // (rule Oldest). No messages are exchanged: each node decides from its own view.
@@ -51,27 +50,24 @@ func (m *members) wouldFollow(q Peer) bool {
 	return m.isCoordinator() && m.areAlike && m.isAlike(q) && m.compare(m.self.Peer, q) < 0
 }
 
-// noteSteadySince applies a value of Peer.SteadySince that p has published. A higher value means that p has
-// dropped out.
-//
-// After its second drop-out within dropOutMemory, p is also last in line for ids. Drop-outs from before this node's
-// own do not count, because a fault that hits all hosts says nothing about p.
-func (m *members) noteSteadySince(p *peer, since int64) {
-	if since <= p.SteadySince {
-		return
+// noteSteadySince applies a value of Peer.SteadySince that p has published. A higher value means that p has dropped
+// out. That does not count against p if this node has dropped out at about the same time or later, because a fault
+// that hits all hosts says nothing about p.
+func (m *members) noteSteadySince(p *peer, since int64, now time.Duration) {
+	if m.areAlike && since > max(p.Born, p.SteadySince, m.self.SteadySince+int64(PeerTimeout)) {
+		p.dropouts.Note(now)
 	}
-	if p.SteadySince > max(p.Born, m.self.SteadySince, since-int64(dropOutMemory)) {
-		p.lastUntil = since + int64(dropOutMemory)
-	}
-	p.SteadySince = since
+	p.SteadySince = max(p.SteadySince, since)
 }
 
-// stepBack moves this node to the end of the order.
+// stepBack moves this node to the end of the order. It also forgets what it has held against the other nodes,
+// because the fault may have been its own.
 func (m *members) stepBack(clk clock) {
 	if m.self.SteadySince != 0 {
-		m.noteSteadySince(m.self, clk.cluster())
+		m.self.SteadySince = clk.cluster()
 	}
 	for _, p := range m.peers {
 		p.contact.loss.reset()
+		p.dropouts = placement.Dropouts[time.Duration]{}
 	}
 }

@@ -60,9 +60,10 @@ func TestNodeIsLastInLineOnlyAfterTwoDropOutsOfItsOwn(t *testing.T) {
 		blips  [][][]int
 		isLast bool
 	}{
-		"once":                {[][][]int{{{2}}}, false},
-		"twice":               {[][][]int{{{2}}, {{2}}}, true},
-		"twice with all else": {[][][]int{{{1}, {2}}, {{1}, {2}}}, false},
+		"once":                           {[][][]int{{{2}}}, false},
+		"twice":                          {[][][]int{{{2}}, {{2}}}, true},
+		"once alone, once with all else": {[][][]int{{{1}, {2}}, {{2}}}, false},
+		"twice with all else":            {[][][]int{{{1}, {2}}, {{1}, {2}}}, false},
 	} {
 		s := newNetsplit(t, 3, 2, 1)
 		for _, groups := range c.blips {
@@ -70,7 +71,7 @@ func TestNodeIsLastInLineOnlyAfterTwoDropOutsOfItsOwn(t *testing.T) {
 		}
 		coordinator := s.hostOf(s.nodes[1].node.Coordinator()).process.node
 		for i, p := range s.nodes {
-			if got := coordinator.members.find(p.name).keepsDroppingOut(coordinator.clock); got != (c.isLast && i == 2) {
+			if got := coordinator.members.find(p.name).isSick(s.now); got != (c.isLast && i == 2) {
 				t.Errorf("%s: %s is last in line: %t", name, p.name, got)
 			}
 		}
@@ -90,6 +91,19 @@ func TestLossyHolderKeepsAnIDThatNoOtherNodeWants(t *testing.T) {
 	s.want(s.nodes[1])
 	if s.pass(sec); holder.moves == 0 {
 		t.Error("the holder was not asked to make way for a sound node")
+	}
+}
+
+func TestIDThatAnOperatorMovesToASickNodeStays(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	coordinator, sick := s.wantAll(0), s.nodes[2]
+	s.cutAndHeal([]int{2})
+	s.cutAndHeal([]int{2})
+	coordinator.input(func() { coordinator.node.AskToMove("id", coordinator.node.list.holderOf("id").Won, sick.name) })
+	s.release(coordinator)
+	s.pass(10 * sec)
+	if s.runsOn(sick); sick.moves > 0 {
+		t.Error("the holder was asked to move")
 	}
 }
 
