@@ -280,8 +280,7 @@ func (d *detector) hasTimedOut(p *peer, m *members, now time.Duration) bool {
 	if isStarved || p.contact.slowAt >= p.contact.claimsDueSince {
 		claimsTimeout += patience
 	}
-	// Over a lossy link, a peer can keep answering checks for a long time before its claims get through.
-	if m.areAlike && p.isSick(now) && !isStarved {
+	if m.mayHurry(p, now) && !isStarved {
 		claimsTimeout = d.timeout
 	}
 	if isStarved || d.isAccepting(p, now) {
@@ -302,11 +301,11 @@ func (d *detector) earlierSilence(p *peer) time.Duration {
 
 // streamGrace returns how much longer than usual a stream may stay silent (see Node.StreamGrace). p is the other
 // end of the stream, or nil if that peer is unknown.
-func (d *detector) streamGrace(p *peer, now time.Duration) (grace time.Duration) {
+func (d *detector) streamGrace(p *peer, m *members, now time.Duration) (grace time.Duration) {
 	if d.isStarved(now) {
 		grace = d.patience
 	}
-	if p != nil && d.wasSlow(p, now) {
+	if p != nil && d.wasSlow(p, now) && !m.mayHurry(p, now) {
 		grace = max(grace, d.patienceWith(p.Peer))
 	}
 	return grace

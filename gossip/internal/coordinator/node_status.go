@@ -66,7 +66,7 @@ func (n *Node) SlowPeers() (names []string) {
 // result is zero unless this node is starved or the other end has recently been slow. In those cases, opening a
 // new stream would take very long, so it is better to keep the old stream.
 func (n *Node) StreamGrace(s Stream) time.Duration {
-	return n.detector.streamGrace(n.peerOn(s), n.clock.now)
+	return n.detector.streamGrace(n.peerOn(s), &n.members, n.clock.now)
 }
 
 // LeasesLapseAt returns the local time at which this node's leases will lapse. New answers from a quorum of

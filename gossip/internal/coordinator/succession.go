@@ -60,6 +60,10 @@ func (m *members) noteSteadySince(p *peer, since int64, now time.Duration) {
 	p.SteadySince = max(p.SteadySince, since)
 }
 
+// mayHurry reports whether p's stream and claims get only the plain time-out. Over a lossy link, a peer looks slow and
+// keeps answering checks, so its patience would be granted again and again. With a quorum, a time-out is safe.
+func (m *members) mayHurry(p *peer, now time.Duration) bool { return m.areAlike && p.isSick(now) }
+
 // stepBack moves this node to the end of the order. It also forgets what it has held against the other nodes,
 // because the fault may have been its own.
 func (m *members) stepBack(clk clock) {
