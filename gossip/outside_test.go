@@ -21,7 +21,7 @@ func forwardInTurn(t *testing.T, addrs ...string) string {
 	suite.Must(t, err)
 	var forwarding sync.WaitGroup
 	t.Cleanup(func() {
-		listener.Close()
+		_ = listener.Close()
 		forwarding.Wait()
 	})
 
@@ -34,12 +34,12 @@ func forwardInTurn(t *testing.T, addrs ...string) string {
 			out, err := net.Dial("tcp", addr)
 			if err != nil {
 				t.Error(err)
-				in.Close()
+				_ = in.Close()
 				return
 			}
 			for _, pair := range [][2]net.Conn{{in, out}, {out, in}} {
 				forwarding.Go(func() {
-					defer pair[0].Close()
+					defer func() { _ = pair[0].Close() }()
 					_, _ = io.Copy(pair[0], pair[1]) // until either end is closed
 				})
 			}
