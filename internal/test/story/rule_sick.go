@@ -66,7 +66,8 @@ func (c sickRule) checkWorker(w Worker, settled Span) {
 	}
 }
 
-// checkTicks requires that each tick starts in time, unless it falls into a restart.
+// checkTicks requires that each tick starts in time, unless it falls into a restart, or into a late run from
+// the unsettled time.
 func (c sickRule) checkTicks(job Job, settled Span) {
 	delay := handOverTime
 	if isOldest := c.Sickness.Host == hosts[0]; isOldest && c.cluster.NoQuorum {
@@ -76,7 +77,8 @@ func (c sickRule) checkTicks(job Job, settled Span) {
 		due := Span{tick, tick + delay}
 		hasStarted := slices.ContainsFunc(c.runs[job.ID], func(r *Run) bool { return r.Tick == tick && due.contains(r.From) })
 		isRestarting := slices.ContainsFunc(c.Processes, func(p *Process) bool { return Span{p.Stopping, p.To}.overlaps(due) })
-		if !hasStarted && !isRestarting {
+		isCatchingUp := slices.ContainsFunc(c.runsBefore(job.ID, settled.From), func(r *Run) bool { return r.contains(tick) })
+		if !hasStarted && !isRestarting && !isCatchingUp {
 			c.failf(job.ID, tick, "the tick has not started by %s beside the sick host", clock(due.To))
 		}
 	}

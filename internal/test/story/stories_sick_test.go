@@ -110,6 +110,19 @@ func TestSickStandbyIsPassedOver(t *testing.T) {
 	playOn(t, servers, s, func(t *testing.T, j *Journal) { expectHosts(t, j, "worker", "ac") })
 }
 
+// The holder leaves just after the link of its heir has gone down for the second time.
+func TestSickHeirPassesOnAnIDThatItGotDuringItsOutage(t *testing.T) {
+	sickHeir := twoCuts
+	sickHeir.Host, sickHeir.Down = "b", 8500*ms
+	s := sickFrom30s(placedWorker(prefersA), sickHeir, minute)
+	s.Events = append(s.Events, Event{After: sickHeir.Down + sickHeir.Up + second, Action: Leave{}})
+	playOn(t, servers, s, func(t *testing.T, j *Journal) {
+		if on := last(j.Runs).Process.Host; on != "c" {
+			t.Errorf("the worker stays on %s", on)
+		}
+	})
+}
+
 func TestSickHostLetsARunEndBeforeItGivesUpTheJob(t *testing.T) {
 	p := placedWorker(prefersA)
 	p.Jobs = []Job{{Child: Child{ID: "job", Placement: prefersA, Shutdown: second}, Every: minute, Takes: 40 * second}}

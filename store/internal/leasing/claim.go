@@ -33,14 +33,15 @@ type claim struct {
 	// on this host failed or died while they held it. inheritDemotion sets it.
 	inherited Instant
 
+	yieldsUntil Instant // see claimTable.yieldAll
+
 	// These fields are set once the claim is granted.
 	token        uint64    // the fencing token; never decreases
 	ownEnd       Instant   // when the lease expires; zero while renewals of the session keep extending it
 	began        time.Time // the start time in the id's record; used to find the lease's entry in the history
 	probationEnd Instant
-	pinned       bool    // placement must not move the lease until Unpin
-	yieldsUntil  Instant // see claimTable.yieldAll
-	movedToken   uint64  // the token with which the child was last asked to move; 0 if none
+	pinned       bool   // placement must not move the lease until Unpin
+	movedToken   uint64 // the token with which the child was last asked to move; 0 if none
 	condition    highlander.Condition
 	conditionAt  Instant // when the condition last changed
 	lastMessage  message

@@ -70,14 +70,12 @@ func (c *connection) noteOutage(renewedAt Instant, sessions *sessionTable, now I
 	}
 }
 
-// observe is called for each renewal of another node. It reports whether the renewal shows that this node has
-// dropped out repeatedly.
-func (c *connection) observe(s *session, now Instant) (isSick bool) {
+// observe is called for each renewal of another node. It counts a dropout if that node is a witness.
+func (c *connection) observe(s *session, now Instant) {
 	outage, ok := c.unwitnessed[s]
 	if !ok || s.Steady == 0 || s.Steady > outage.from || int64(s.Beat) < outage.to {
-		return false
+		return
 	}
 	c.unwitnessed, c.verdictAt = nil, 0
 	c.dropouts.Note(now)
-	return now < c.dropouts.LastUntil()
 }

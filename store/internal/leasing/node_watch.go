@@ -23,6 +23,8 @@ func (n *Node) HandleChanges(changes Changes) {
 		n.pause.beginRollCall(&n.sessions, n.now)
 	}
 
+	sickUntil := n.connection.dropouts.LastUntil()
+
 	// Apply sessions before ids, because the sessions' TTLs determine how long rule Doubt pauses an id.
 	// Records with an unknown key prefix belong to other releases and are ignored.
 	for _, r := range records {
@@ -40,6 +42,10 @@ func (n *Node) HandleChanges(changes Changes) {
 		}
 	}
 
+	if until := n.connection.dropouts.LastUntil(); until != sickUntil {
+		n.claims.yieldAll(n.own.current, until)
+		n.agenda.markAll(n.ids)
+	}
 	if changes.All {
 		n.handleWatchStart(changes)
 	}
@@ -105,10 +111,7 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 		n.confirmRenewal(s.Beat)
 	case s.Beat > before.Beat:
 		n.noteRenewalOfOther()
-		if isSick := n.connection.observe(s, n.now); isSick {
-			n.claims.yieldAll(n.connection.dropouts.LastUntil())
-			n.agenda.markAll(n.ids)
-		}
+		n.connection.observe(s, n.now)
 	}
 }
 
