@@ -58,11 +58,14 @@ func TestHostThatStaysSickDoesNotPreemptAgain(t *testing.T) {
 }
 
 func TestSickEmbeddedHostDoesNotPreemptAgain(t *testing.T) {
+	if !slices.Contains(withEmbedded(), Embedded) {
+		t.Skip("this test runs with -tags ci, without the race detector")
+	}
 	for name, c := range map[string]Cluster{"quorum": {NoPorts: true}, "no quorum": {NoPorts: true, NoQuorum: true}} {
 		t.Run(name, func(t *testing.T) {
 			s := sickFrom30s(placedWorker(returnsToA), Sicken{Host: "a", Link: Flaps, Down: 15 * second, Up: 25 * second, Times: 2}, 3*minute)
 			s.Cluster = c
-			playOn(t, withEmbedded()[len(allKinds):], s, func(t *testing.T, j *Journal) { expectHosts(t, j, "worker", "abac") })
+			playOn(t, onlyEmbedded, s, func(t *testing.T, j *Journal) { expectHosts(t, j, "worker", "abac") })
 		})
 	}
 }
