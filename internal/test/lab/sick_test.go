@@ -74,15 +74,16 @@ func sickCases() []sickCase {
 		small   = badLink(Link{MTU: 300}) // a ping fits, but the record of a job does not
 		onlyUDP = badLink(Link{NoTCP: true})
 
-		leaves    = []target{soundHostsWork}
-		stays     = []target{workStays}
-		isIgnored = []target{soundHostsWork, statusNamesHost}
-		isShunned = []target{soundHostsWork, statusNamesHost, pausesAreShort, oneMessageNamesHost}
+		leaves         = []target{soundHostsWork}
+		leavesAndTells = []target{soundHostsWork, statusNamesHost, oneMessageNamesHost}
+		stays          = []target{workStays}
+		isIgnored      = []target{soundHostsWork, statusNamesHost}
+		isShunned      = []target{soundHostsWork, statusNamesHost, pausesAreShort, oneMessageNamesHost}
 	)
 	return []sickCase{
 		{"server/crontab", 3, backup, "n1", "n1", cut, rhythm{8 * s, 20 * s}, leaves},
-		{"server/priority", 3, preferred, "n1", "n1", cut, rhythm{8 * s, 20 * s}, leaves},
-		{"server/preempt", 3, preempting, "n1", "n1", cut, rhythm{15 * s, 40 * s}, leaves},
+		{"server/priority", 3, preferred, "n1", "n1", cut, rhythm{8 * s, 20 * s}, leavesAndTells},
+		{"server/preempt", 3, preempting, "n1", "n1", cut, rhythm{15 * s, 40 * s}, leavesAndTells},
 		{"server/outages-crontab", 3, backup, "n1", "s1", cut, rhythm{8 * s, 20 * s}, stays},
 		{"server/outages-priority", 3, preferred, "n1", "s1", cut, rhythm{8 * s, 20 * s}, stays},
 
