@@ -163,6 +163,7 @@ func startSickLab(t *testing.T, c sickCase) sickLab {
 	if cfg.Quorum > 0 { // on a server, the first node has the work
 		l.moveWorkToHolder()
 	}
+	time.Sleep(defaultTTL / 2) // only a node that was steady before an outage shows that the server has worked
 	return l
 }
 
