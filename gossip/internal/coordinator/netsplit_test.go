@@ -28,9 +28,13 @@ type netsplit struct {
 	lapsedAt time.Duration // of the first lease that has lapsed; zero if none has
 }
 
-func newNetsplit(t *testing.T, count, quorum int, seed uint64) *netsplit {
+// newNetsplit starts count nodes. older lists the hosts with host.isOlder.
+func newNetsplit(t *testing.T, count, quorum int, seed uint64, older ...int) *netsplit {
 	s := &netsplit{scenario: newScenario(t, count+1), stopsIn: stopWithin}
 	s.setSeed(seed)
+	for _, i := range older {
+		s.hosts[i].isOlder = true
+	}
 	s.quorum, s.onLapse = quorum, s.stopChild
 	_, s.nodes = settledCluster(s.scenario, count)
 	return s

@@ -10,8 +10,8 @@ func (out *outsiders) report(m *members, q *quorum, clk clock) *Contacts {
 	for _, o := range out.known {
 		// An outsider that a follower still answers never lapses. If its leases are unknown, it would hold up the
 		// grants of other ids for good. Otherwise it would only keep leases under which it cannot save, so it has
-		// some time to return first: the fault may be the coordinator's.
-		mayReturn := o.isListed && clk.now-o.lastMessageAt < 2*out.timeout
+		// some time to return first: the fault may be the coordinator's, which then steps back if it can.
+		mayReturn := o.isListed && (clk.now-o.lastMessageAt < 2*out.timeout || !m.areAlike)
 		isInTheWay := !out.isSole() || !o.hasLapsed && !mayReturn
 		r.Nodes = append(r.Nodes, Contact{
 			Name: o.name, Addr: o.addr, At: clk.toCluster(o.contactAt), Missing: true, HasLapsed: o.hasLapsed,
