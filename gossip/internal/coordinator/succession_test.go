@@ -211,3 +211,17 @@ func TestLateFollowerThatTheQuorumNeedsIsAwaited(t *testing.T) {
 		t.Errorf("the take-over has taken %v", took)
 	}
 }
+
+// Another group names the node while it is missing, and memberlist's report of its failure arrives after that.
+func TestOutsiderIsTakenBackAlsoIfMemberlistReportsItLate(t *testing.T) {
+	s := newNetsplit(t, 3, 2, 1)
+	s.cutOffAtOnce(2)
+	s.pass(10 * sec)
+	n, self := s.nodes[0].node, s.nodes[2].node.members.self.Peer
+	n.recheckNamedPeer(n.members.find(self.Name), false)
+	n.Failed(self.Name)
+	n.Receive(n.Accept(), Message{Hello: &Hello{From: self}, Clock: n.Clock()})
+	if n.Shuns(self.Name) {
+		t.Error("the coordinator does not answer its follower")
+	}
+}
