@@ -241,6 +241,12 @@ func (n namespace) killAndRecover(holder Run, container string) Run {
 		return next
 	}
 
+	// No lease expires this soon. The log may lack the proof, because the guard can report the death in the moment
+	// before the kernel kills the rest of the container.
+	if next.From.Sub(killed) < promptRestart {
+		return next
+	}
+
 	var logs string
 	if !poll(func() bool {
 		logs, _ = n.tryKubectl("logs", holder.Pod, "--container", container)
