@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -136,6 +137,14 @@ func (tr *trial) startPooler() (addr string, move func()) {
 	if tr.fault == fallsSilent { // its dials fail
 		tr.at(0, func() { name.Redirect(servers.FreeAddr()) })
 	}
+	// PgBouncer 1.18 crashes if the server answers a cancel request that pgx has given up. Restart it, as a
+	// service manager would.
+	tr.at(tr.wake+1, func() {
+		if log := pooler.LogTail(200); strings.Contains(log, "bad client state") {
+			tr.t.Log("PgBouncer has crashed:", log)
+			must(tr.t, pooler.Restart())
+		}
+	})
 	return pooler.Addr, func() {
 		// When a name moves, PgBouncer retires each connection after its transaction. A reload does that too, but
 		// also allows one connection beyond the pool's size, which would hide a pool that is full of silent ones.
