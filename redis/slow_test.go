@@ -172,7 +172,7 @@ func TestReplacedConnectionFailsNoWrite(t *testing.T) {
 	s := openStore(t, url(proxy.Addr(), "highlander"))
 	closeLater(t, s)
 	ctx := hooks.WithRole(t.Context(), func() hooks.Role { return hooks.Holding })
-	ctx = hooks.WithStall(ctx, func() hooks.Stall { return hooks.Stall{IsPeerMissing: true, AreWritesFast: true} })
+	ctx = hooks.WithStall(ctx, func() hooks.Stall { return hooks.Stall{SuspectsFailOver: true, AreWritesFast: true} })
 	ctx, cancel := context.WithCancel(ctx)
 
 	var snapshots atomic.Int32

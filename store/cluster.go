@@ -106,6 +106,7 @@ func New(s Store, o Options) (*Cluster, error) {
 		log:        async.Logger(cmp.Or(o.Logger, slog.Default())).With("node", name),
 		clock:      o.Clock,
 		diagnosis:  diagnosis{ttl: o.TTL},
+		stalls:     stalls{ttl: o.TTL},
 		wake:       make(chan struct{}, 1),
 		asked:      make(chan struct{}, 1),
 		written:    make(chan struct{}),

@@ -110,7 +110,7 @@ func (c *Cluster) step() leasing.Instant {
 	if ready.Renewed {
 		c.stalls.noteRenewal()
 	}
-	c.stalls.checkPeers(c.node, ready.Renewed)
+	c.stalls.checkFailOver(c.node, ready.Writes)
 
 	for _, r := range ready.Writes {
 		c.writes.add(r, c.isUrgent())

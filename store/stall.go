@@ -1,6 +1,8 @@
 package store
 
 import (
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -19,14 +21,18 @@ const (
 	// A write that takes slowWrite shows a stall in which another node may have timed out.
 	slowWrite = 500 * time.Millisecond
 
-	// failOverTime is how long after a stall a fail-over can still be its consequence.
+	// failOverTime is how long after a stall a fail-over can still be its consequence. A long TTL extends
+	// that time, because a node is missed later.
 	failOverTime = time.Minute
 )
 
 // stalls tells the store when its connection may lead to a former primary. Only the goroutine of loop changes it.
 type stalls struct {
+	ttl time.Duration
+
 	hasTimedOut bool      // since the last confirmed renewal
 	slowAt      time.Time // when a slow write or a stall last ended
+	silentAt    time.Time // when the holders were last overdue, which makes resting nodes log in
 	lockedAt    time.Time // when the watch last found the records locked
 
 	mu   sync.Mutex
@@ -82,16 +88,25 @@ func (s *stalls) noteRenewal() {
 	}
 }
 
-// checkPeers looks for a node that is missing after a stall. If the fail-over came between two nodes' logins,
-// that node is on the new primary. The check reads all sessions, so it normally runs only after a renewal.
-func (s *stalls) checkPeers(node *leasing.Node, hasRenewed bool) {
-	if !hasRenewed && !s.last.IsPeerMissing {
+// checkFailOver decides whether to look for a new primary although the connection works (rule Stay together). If
+// a fail-over came between two nodes' logins after a stall, one of them is on the new primary and is missed here.
+//
+// A resting node would be missed only after it has taken over there. So a holder also looks while the logins of
+// resting nodes may be under way. It does not look after every stall: it would leave behind the nodes whose DNS cache
+// still has the old address.
+//
+// The check reads all sessions, so it normally runs only before a session is written. It must not wait for the
+// confirmation: a store that listens acts only at each report, which for a lone standby is every quarter of a TTL.
+func (s *stalls) checkFailOver(node *leasing.Node, writes []leasing.Record) {
+	isSession := func(r leasing.Record) bool { return strings.HasPrefix(r.Key(), SessionPrefix) }
+	if !s.last.SuspectsFailOver && !slices.ContainsFunc(writes, isSession) {
 		return
 	}
-	isMissing := time.Since(s.slowAt) < failOverTime && !node.IsResting() && node.IsPeerMissing()
+	missesPeer := time.Since(s.slowAt) < max(failOverTime, 2*s.ttl) && !node.IsResting() && node.IsPeerMissing()
+	mayMissPeer := time.Since(s.silentAt) < s.ttl && node.IsHolding() && node.IsPeerResting()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.last.IsPeerMissing = isMissing
+	s.last.SuspectsFailOver = missesPeer || mayMissPeer
 }
 
 // checkHolders reports a stall when a resting node no longer sees the holders renew. Its own time-outs are so
@@ -99,8 +114,11 @@ func (s *stalls) checkPeers(node *leasing.Node, hasRenewed bool) {
 func (s *stalls) checkHolders(node *leasing.Node) {
 	areSilent, areOverdue := node.HoldersSilence()
 	areSilent = areSilent && time.Since(s.lockedAt) > lockRecoveryTime
-	if areSilent && areOverdue && node.IsResting() && !s.last.AreHoldersSilent {
-		s.report()
+	if areSilent && areOverdue {
+		s.silentAt, s.slowAt = time.Now(), time.Now()
+		if node.IsResting() && !s.last.AreHoldersSilent {
+			s.report()
+		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

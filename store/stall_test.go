@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"highlander"
 	"highlander/internal/base/retry"
 	"highlander/internal/connect/servererr"
 	"highlander/internal/hooks"
@@ -20,6 +21,8 @@ type listeningStore struct {
 	watchCtx    atomic.Pointer[context.Context]
 	dropsWrites atomic.Bool
 	nextDelay   atomic.Int64 // of one write, as a time.Duration
+
+	suspectedAtWrite atomic.Bool // Stall.SuspectsFailOver when the last write began
 }
 
 func (s *listeningStore) Watch(ctx context.Context, tell func(store.Changes)) error {
@@ -28,6 +31,7 @@ func (s *listeningStore) Watch(ctx context.Context, tell func(store.Changes)) er
 }
 
 func (s *listeningStore) Swap(ctx context.Context, records ...store.Record) error {
+	s.suspectedAtWrite.Store(hooks.StallOf(ctx).SuspectsFailOver)
 	if s.dropsWrites.Load() {
 		return nil
 	}
@@ -40,8 +44,17 @@ func (s *listeningStore) Swap(ctx context.Context, records ...store.Record) erro
 func (s *listeningStore) stall() hooks.Stall { return hooks.StallOf(*s.watchCtx.Load()) }
 
 func (b *bubble) listeningNode(name string) (*store.Cluster, *listeningStore) {
+	return b.listeningNodeWithTTL(name, store.DefaultTTL)
+}
+
+func (b *bubble) listeningNodeWithTTL(name string, ttl time.Duration) (*store.Cluster, *listeningStore) {
 	s := &listeningStore{Store: b.server.Open()}
-	return b.nodeWith(name, s), s
+	c, err := store.New(s, store.Options{Name: name, TTL: ttl, Clock: b.clock, Logger: b.logger})
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() { _ = c.Close() })
+	return c, s
 }
 
 func TestStoreIsToldOfTheStartAndTheEndOfAStall(t *testing.T) {
@@ -152,15 +165,65 @@ func TestPeerIsMissedOnlyAfterAStall(t *testing.T) {
 			peerStore.dropsWrites.Store(true)
 			for _, session := range []string{"silent", "expired"} {
 				time.Sleep(8 * time.Second)
-				if got := s.stall().IsPeerMissing; got != tt.want {
-					b.Errorf("%s: IsPeerMissing = %t while its session is %s", name, got, session)
+				if got := s.stall().SuspectsFailOver; got != tt.want {
+					b.Errorf("%s: SuspectsFailOver = %t while its session is %s", name, got, session)
 				}
 			}
 
 			peerStore.dropsWrites.Store(false)
 			time.Sleep(3 * time.Second)
-			if s.stall().IsPeerMissing {
+			if s.stall().SuspectsFailOver {
 				b.Errorf("%s: the peer is still missed after its return", name)
+			}
+		})
+	}
+}
+
+func TestHolderLooksForRestingNodesAfterAStall(t *testing.T) {
+	for standbys, want := range map[int]bool{2: false, 24: true} {
+		inBubble(t, func(b *bubble) {
+			holder, s := b.listeningNode("holder")
+			b.acquire(holder, "id")
+			for i := range standbys {
+				node, _ := b.listeningNode(fmt.Sprint("n", i))
+				node.SetHint("idle")
+			}
+			time.Sleep(time.Minute)
+			resume := b.server.Refuse(errors.New("no replicas"))
+			time.Sleep(5 * time.Second)
+			resume()
+
+			time.Sleep(10 * time.Second)
+			if got := s.stall().SuspectsFailOver; got != want {
+				b.Errorf("beside %d standbys: SuspectsFailOver = %t", standbys, got)
+			}
+			time.Sleep(5 * time.Second)
+			if s.stall().SuspectsFailOver {
+				b.Errorf("beside %d standbys: the suspicion outlasts a TTL", standbys)
+			}
+		})
+	}
+}
+
+// The standby has no time-out and no slow write, like a node that rests during a stall and then becomes the heir.
+func TestStandbyMissesASilentHolderBeforeItsNextRenewal(t *testing.T) {
+	for _, ttl := range []time.Duration{store.DefaultTTL, 5 * time.Minute} {
+		inBubble(t, func(b *bubble) {
+			holder, holderStore := b.listeningNodeWithTTL("holder", ttl)
+			b.acquire(holder, "id")
+			standby, s := b.listeningNodeWithTTL("standby", ttl)
+			standby.SetHint("idle")
+			time.Sleep(ttl)
+			holderStore.dropsWrites.Store(true)
+			time.Sleep(ttl / 2)
+			holderStore.dropsWrites.Store(false)
+
+			go func() { _, _ = standby.Acquire(b.Context(), "id", highlander.AcquireOptions{}) }()
+			time.Sleep(ttl / 2)
+			holderStore.dropsWrites.Store(true)
+			time.Sleep(ttl/3 + ttl/4)
+			if !s.suspectedAtWrite.Load() {
+				b.Errorf("with a TTL of %v, the standby has renewed without looking for the holder", ttl)
 			}
 		})
 	}

@@ -10,7 +10,7 @@ import (
 type Stall struct {
 	At               time.Time // when a stall last began or ended; zero if there was none
 	AreHoldersSilent bool      // no holder or heir has renewed for a third of the TTL, and no lock explains that
-	IsPeerMissing    bool      // there was a stall within the last minute, and another node does not renew
+	SuspectsFailOver bool      // the connection works again after a stall, but a new login may lead elsewhere
 	AreWritesFast    bool      // the last write was fast, so distance does not explain a slow login
 }
 

@@ -362,9 +362,9 @@ func TestNodeLooksForAMissingPeer(t *testing.T) {
 		stall hooks.Stall
 		want  []string
 	}{
-		"logins lead to the old server at first": {outcome{}, hooks.Stall{IsPeerMissing: true, AreWritesFast: true}, []string{"old", "new"}},
-		"logins fail at first":                   {outcome{err: errDown}, hooks.Stall{IsPeerMissing: true, AreWritesFast: true}, []string{"old", "new"}},
-		"writes are slow":                        {outcome{}, hooks.Stall{IsPeerMissing: true}, []string{"old", "new"}},
+		"logins lead to the old server at first": {outcome{}, hooks.Stall{SuspectsFailOver: true, AreWritesFast: true}, []string{"old", "new"}},
+		"logins fail at first":                   {outcome{err: errDown}, hooks.Stall{SuspectsFailOver: true, AreWritesFast: true}, []string{"old", "new"}},
+		"writes are slow":                        {outcome{}, hooks.Stall{SuspectsFailOver: true}, []string{"old", "new"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			play(t, hooks.Holding, movesAt(20*time.Second, tt.login), func(s *scene) {
@@ -377,9 +377,25 @@ func TestNodeLooksForAMissingPeer(t *testing.T) {
 	}
 }
 
+// A store that listens calls IsOutdated only when its watch reports something.
+func TestLoneStandbyFollowsWithinThreeRenewals(t *testing.T) {
+	for range 20 { // the pauses between logins are random
+		play(t, hooks.Standby, movesAt(11*time.Second, outcome{}), func(s *scene) {
+			time.Sleep(9 * time.Second)
+			s.locked(func() { s.stall = hooks.Stall{SuspectsFailOver: true, AreWritesFast: true} })
+			const poll, renewal = 250 * time.Millisecond, 3 * time.Second
+			for range 3 { // the first login is just too early
+				s.work(poll)
+				time.Sleep(renewal - poll)
+			}
+			s.wantUse(poll, "new")
+		})
+	}
+}
+
 func TestSlowSearchForAPeerDelaysNoRenewal(t *testing.T) {
 	play(t, hooks.Holding, movesAt(time.Hour, outcome{after: 3 * time.Second}), func(s *scene) {
-		s.locked(func() { s.stall = hooks.Stall{IsPeerMissing: true, AreWritesFast: true} })
+		s.locked(func() { s.stall = hooks.Stall{SuspectsFailOver: true, AreWritesFast: true} })
 		for range 30 {
 			if time.Sleep(time.Second); s.IsOutdated(s.context()) {
 				s.t.Fatalf("the node gives up its connection at %v", time.Since(s.start))

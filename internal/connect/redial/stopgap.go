@@ -110,7 +110,7 @@ func (t *trust) noteLogin(ctx context.Context, l loginInfo) {
 	hasWaited := took >= 2*t.loginTook+Prompt
 	predatesTimeout := !t.isSwitching && time.Since(l.ended) >= promptLogin
 	isCurrent := l.isNew && !hasWaited && !predatesTimeout
-	t.postponeLogin(ctx)
+	t.postponeLogin(ctx, l.ended) // the store may fetch the connection seconds later
 
 	switch {
 	case isFirst:
@@ -138,18 +138,18 @@ func (t *trust) isWorthASwitch(l loginInfo) bool {
 // noteFailure records a failed login. The refusal of a resting node does not count, so that the node tries
 // again before it begins a lease.
 func (t *trust) noteFailure(ctx context.Context, r refusal) {
-	t.postponeLogin(ctx)
+	t.postponeLogin(ctx, time.Now())
 	if r.allowsStopgap(ctx) && !hooks.IsResting(ctx) {
 		t.refusal, t.refusedAt = r, time.Now()
 	}
 }
 
-func (t *trust) postponeLogin(ctx context.Context) {
+func (t *trust) postponeLogin(ctx context.Context, lastEnded time.Time) {
 	longest := stopgapTime / 2
 	if hooks.IsResting(ctx) {
 		longest = restingPatience
 	}
-	t.retryAt = time.Now().Add(longest - rand.N(longest/2))
+	t.retryAt = lastEnded.Add(longest - rand.N(longest/2))
 }
 
 func (t *trust) isServerFull(ctx context.Context) bool {
@@ -178,9 +178,9 @@ func (t *trust) prefersStopgap(ctx context.Context) bool {
 	return t.isStopgap && !t.mustLogIn && (isPausing || followsHolders(ctx))
 }
 
-// isLoginDue reports whether a login beside the connection is due within the given time. A missing node may be
-// on a new primary, or just dead. So it does not make the connection a stopgap.
+// isLoginDue reports whether a login beside the connection is due within the given time. Most suspicions of a
+// fail-over are wrong, so they do not make the connection a stopgap.
 func (t *trust) isLoginDue(ctx context.Context, within time.Duration) bool {
-	isInDoubt := t.isStopgap || hooks.StallOf(ctx).IsPeerMissing
+	isInDoubt := t.isStopgap || hooks.StallOf(ctx).SuspectsFailOver
 	return isInDoubt && !followsHolders(ctx) && time.Until(t.retryAt) <= within
 }

@@ -126,8 +126,8 @@ func (f failOver) needsFencing() bool {
 func (f failOver) blocksLogins() bool { return f.route == proxyHolds || f.route == proxyRefuses }
 
 // staysTogether reports whether all nodes must end up on one server, even if that is the old primary. Each has
-// noticed the stall, and would be missed soon.
-func (f failOver) staysTogether() bool { return f.wake >= 6 && !f.lateNode && !f.isCrowd }
+// noticed the stall.
+func (f failOver) staysTogether() bool { return f.wake >= 6 && !f.lateNode }
 
 func (f failOver) leaseTime() time.Duration { return seconds(cmp.Or(f.ttl, 12)) }
 

@@ -223,6 +223,16 @@ func (n *Node) IsPeerMissing() bool {
 	return false
 }
 
+// IsPeerResting reports whether the session of another node announces a rest.
+func (n *Node) IsPeerResting() bool {
+	for _, s := range n.sessions.byKey {
+		if s.isLive() && s.announcesRest() && s.Node != n.config.Name {
+			return true
+		}
+	}
+	return false
+}
+
 // HandleDeathProof tells this node whether the server has proved that a process is dead. The driver monitors
 // the process that [Node.Neighbour] names, and calls HandleDeathProof when store.DeathProver.AwaitDeath
 // returns for that process.
