@@ -239,6 +239,16 @@ func (d *detector) updateSlow(p *peer, isChecked bool, now time.Duration) (repor
 // lateAfter is how long the sole coordinator waits for a follower that its quorum does not need (rule Skip late).
 func (d *detector) lateAfter() time.Duration { return d.timeout / 8 }
 
+// awaitsReturn reports whether grants wait for a follower that is about to regain its quorum (rule Return). Its pings
+// are answered only after its Hello. Until then it withholds its claims or cannot use a lease, so an id that it has
+// just released would go to a node of lower priority. A sick node goes last anyway.
+func (d *detector) awaitsReturn(peers []*peer, now time.Duration) bool {
+	return slices.ContainsFunc(peers, func(p *peer) bool {
+		since := p.follower.returningSince
+		return since != 0 && now-since <= d.lateAfter() && !p.isSick(now)
+	})
+}
+
 // updateLate recomputes which peers are late. maySkip says whether the coordinator can do without any peer.
 func (d *detector) updateLate(peers []*peer, maySkip bool, now time.Duration) {
 	for _, p := range peers {

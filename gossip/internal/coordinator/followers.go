@@ -29,6 +29,9 @@ type follower struct {
 	helloAt    time.Duration // when the peer sent that Hello
 	helloClock int64         // the same in the peer's cluster time, which never goes back
 
+	// returningSince is when the peer's Hellos began to set Contacts.IsReturning, or zero if the last one did not.
+	returningSince time.Duration
+
 	// stoppedLastAt is zero unless the peer has started on the state folder of the node that stopped last when
 	// the whole cluster stopped. Such a folder lists no other folders. stoppedLastAt is then the folder's
 	// NodeState.Clock, the cluster time of its last write (rule Last to stop).
@@ -95,6 +98,11 @@ func (f *follower) setHint(text string) (changed bool) {
 
 func (f *follower) noteHello(m Message, clk clock) {
 	f.named, f.helloAt, f.helloClock = m.Peers, clk.toLocal(m.Clock), m.Clock
+	if m.Contacts == nil || !m.Contacts.IsReturning {
+		f.returningSince = 0
+	} else if f.returningSince == 0 {
+		f.returningSince = clk.now
+	}
 }
 
 func (f *follower) hasNamed(name string) bool {

@@ -141,6 +141,10 @@ type Contacts struct {
 	// extend its leases. Before that time, an unknown node may have reached a quorum on the other side of a
 	// netsplit. Only the sole coordinator sets it, or any node of release 0.6 or 0.7.
 	CompleteSince int64
+
+	// IsReturning says that the sender has lost its quorum and has not regained it yet. It sends a new Hello when it
+	// has. Release 0.8 and earlier neither set nor read it.
+	IsReturning bool
 }
 
 // Contact is the last sign of life from one node.

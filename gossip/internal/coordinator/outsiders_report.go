@@ -6,7 +6,7 @@ import "time"
 
 // report returns this node's knowledge of the outsiders, to be sent to another node.
 func (out *outsiders) report(m *members, q *quorum, clk clock) *Contacts {
-	r := &Contacts{}
+	r := &Contacts{IsReturning: q.isLost()}
 	for _, o := range out.known {
 		// An outsider that a follower still answers never lapses. If its leases are unknown, it would hold up the
 		// grants of other ids for good. Otherwise it would only keep leases under which it cannot save, so it has

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"highlander"
 	"highlander/internal/hooks"
 )
 
@@ -36,6 +37,29 @@ func TestOldestNodeReturnsAsAFollower(t *testing.T) {
 	s.node(s.nodes[0])
 	s.pass(sec)
 	s.allFollow(s.nodes[1])
+}
+
+func TestPreferredHolderGetsItsIDBackAfterAShortCut(t *testing.T) {
+	for seed := range uint64(12) {
+		s := newNetsplit(t, 3, 2, seed)
+		host := int(seed % 3)
+		holder := s.wantAll(host)
+		s.onLapse = func(*process, Claim) {} // the default would ask again without a priority
+		s.cutOffAtOnce(host)
+		s.pass(PeerTimeout + sec)
+		s.release(holder)
+		again := &simLease{}
+		holder.wants["id"] = again
+		holder.input(func() {
+			again.number = holder.node.Acquire("id", highlander.AcquireOptions{Placement: highlander.Placement{Priority: 1}})
+		})
+
+		s.pass(sec)
+		coordinator := s.hostOf(s.nodes[(host+1)%3].node.Coordinator())
+		s.reconnect(coordinator.number, host) // the third host would answer even before the Hello
+		s.pass(3 * sec)
+		s.runsOn(holder)
+	}
 }
 
 func TestAllGoByAgeWhileAnOlderReleaseIsPresent(t *testing.T) {
