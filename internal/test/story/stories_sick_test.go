@@ -50,6 +50,26 @@ func TestWorkDoesNotResumeOnAHostThatIsAboutToGoLast(t *testing.T) {
 	playOn(t, servers, s, func(t *testing.T, j *Journal) { expectHosts(t, j, "worker", "aab") })
 }
 
+func TestWorkResumesAtOnceIfNoNodeCanBeAWitness(t *testing.T) {
+	oneCut := Sicken{Host: "a", Link: Flaps, Down: 8 * second, Times: 1}
+	hang := Event{After: 30 * second, Action: Hang{7 * second}}
+	for name, events := range map[string][]Event{
+		"the standby has the same outage": {hang},
+		"the standby has left":            {{After: 30 * second, Action: Leave{Replica: 1}}, hang},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := sickFrom30s(placedWorker(prefersA), oneCut, minute)
+			s.Replicas, s.Events = replicasOn("a", "b"), append(s.Events, events...)
+			playOn(t, servers, s, func(t *testing.T, j *Journal) {
+				expectHosts(t, j, "worker", "aaa")
+				if after := last(j.Runs).From - last(j.Outages).To; after > 1500*ms {
+					t.Errorf("the worker starts %v after the outage", after)
+				}
+			})
+		})
+	}
+}
+
 func TestHostThatStaysSickDoesNotPreemptAgain(t *testing.T) {
 	longCuts := Sicken{Host: "a", Link: Flaps, Down: 15 * second, Up: 25 * second}
 	playOn(t, []Kind{Notifying}, sickFrom30s(placedWorker(returnsToA), longCuts, failedLastTime+3*minute), func(t *testing.T, j *Journal) {

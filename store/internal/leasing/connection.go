@@ -73,9 +73,26 @@ func (c *connection) noteOutage(renewedAt Instant, sessions *sessionTable, now I
 // observe is called for each renewal of another node. It counts a dropout if that node is a witness.
 func (c *connection) observe(s *session, now Instant) {
 	outage, ok := c.unwitnessed[s]
-	if !ok || s.Steady == 0 || s.Steady > outage.from || int64(s.Beat) < outage.to {
+	if !ok || !s.isSteadySince(outage.from) || int64(s.Beat) < outage.to {
 		return
 	}
 	c.unwitnessed, c.verdictAt = nil, 0
 	c.dropouts.Note(now)
 }
+
+// tryEndWait ends the wait for a witness if no session can become one, and reports whether it has done so. That is
+// the case if this node is alone, or if all other nodes have returned from the same outage.
+func (c *connection) tryEndWait(self *session, now Instant) bool {
+	if now >= c.verdictAt {
+		return false
+	}
+	for s, outage := range c.unwitnessed {
+		if s != self && s.isLive() && s.isSteadySince(outage.from) {
+			return false
+		}
+	}
+	c.verdictAt = 0
+	return true
+}
+
+func (s *session) isSteadySince(beat int64) bool { return s.Steady != 0 && s.Steady <= beat }

@@ -46,6 +46,9 @@ func (n *Node) HandleChanges(changes Changes) {
 		n.claims.yieldAll(n.own.current, until)
 		n.agenda.markAll(n.ids)
 	}
+	if n.connection.tryEndWait(n.own.current, n.now) {
+		n.agenda.markAll(n.ids)
+	}
 	if changes.All {
 		n.handleWatchStart(changes)
 	}
