@@ -49,6 +49,9 @@ func interruptionProblem(id highlander.IDStatus, members []highlander.Member, no
 	case now.Sub(series[manyInterruptions-1].Time) < burstTime && !isScheduled(id):
 		p.Kind, p.Since, p.isEvent = InterruptedOften, series[len(series)-1].Time, false
 	}
+	if id.Holder.Next == "" && !isScheduled(id) { // this problem hides NoStandby
+		p.cause += "; no other node would take over"
+	}
 	p.Detail = p.cause
 	return p
 }

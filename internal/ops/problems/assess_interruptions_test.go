@@ -46,6 +46,10 @@ func TestInterruptions(t *testing.T) {
 			heldBy("b#1", onA(died, -1, -2)...),
 			"interrupted repeatedly at 2027-03-01 03:11:00 UTC, last on a, which died, froze or was cut off; now on b",
 		},
+		"a child without a standby": {
+			running("x", "b#1", "", onA(cut, 0, -1)...),
+			"interrupted repeatedly at 2027-03-01 03:12:00 UTC, last on a, which could not reach the server; now on b; no other node would take over",
+		},
 		"a slow rhythm": {
 			heldBy("a#1", onA(cut, -9, -18, -27)...),
 			"interrupted repeatedly at 2027-03-01 03:03:00 UTC, last on a, which could not reach the server",
