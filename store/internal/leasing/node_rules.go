@@ -124,12 +124,12 @@ func (n *Node) beginOrRelease(id *idState) Instant {
 // A node that has rested also waits until it has renewed as a holder. Its connection may be a stopgap to a
 // former primary, and its store logs in again before it sends that renewal.
 func (n *Node) begin(id *idState) Instant {
-	if n.now < n.connection.verdictAt {
-		return n.connection.verdictAt
-	}
 	if n.own.current.announcesRest() || !n.validity.mayBegin(id.waiting[0].StopWithin, n.now) {
 		n.agenda.awaitRenewal(id)
 		return Never
+	}
+	if n.now < n.connection.verdictAt {
+		return n.connection.verdictAt
 	}
 	n.ready.Granted = append(n.ready.Granted, n.claims.grant(id, n.now))
 	return n.decide(id)

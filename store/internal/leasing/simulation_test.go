@@ -142,6 +142,12 @@ func TestOneHolderWhateverHappens(t *testing.T) {
 	}
 }
 
+// In this run, a node begins to wait for a witness while an id waits for its renewal.
+func TestWaitForAWitnessAddsNoDeadlineBehindTheAgenda(t *testing.T) {
+	const profile, seed = "crowd-poll", 519905044
+	report(t, simulate(profile, seed, nil), profile, seed)
+}
+
 func simulateMany(t *testing.T, profile string, seeds uint64) {
 	var mu sync.Mutex
 	var recovery []time.Duration
