@@ -110,6 +110,9 @@ func (c *Cluster) step() leasing.Instant {
 	if ready.Renewed {
 		c.stalls.noteRenewal()
 	}
+	if ready.HolderStalled {
+		c.stalls.noteSlowWrite()
+	}
 	c.stalls.checkFailOver(c.node, ready.Writes)
 
 	for _, r := range ready.Writes {

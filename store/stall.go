@@ -70,9 +70,12 @@ func (s *stalls) noteWatchError(err error) {
 	}
 }
 
+// noteSlowWrite records a slow write of this node or of a holder.
+func (s *stalls) noteSlowWrite() { s.slowAt = time.Now() }
+
 func (s *stalls) noteWrite(took time.Duration, err error) {
 	if took >= slowWrite {
-		s.slowAt = time.Now()
+		s.noteSlowWrite()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -22,6 +23,8 @@ type listeningStore struct {
 	dropsWrites atomic.Bool
 	nextDelay   atomic.Int64 // of one write, as a time.Duration
 
+	hangsUntil atomic.Int64 // Unix nanoseconds before which no write is stored
+
 	suspectedAtWrite atomic.Bool // Stall.SuspectsFailOver when the last write began
 }
 
@@ -38,6 +41,7 @@ func (s *listeningStore) Swap(ctx context.Context, records ...store.Record) erro
 	if delay := time.Duration(s.nextDelay.Swap(0)); delay > 0 && !retry.Sleep(ctx, delay) {
 		return ctx.Err()
 	}
+	time.Sleep(time.Until(time.Unix(0, s.hangsUntil.Load())))
 	return s.Store.Swap(ctx, records...)
 }
 
@@ -224,6 +228,59 @@ func TestStandbyMissesASilentHolderBeforeItsNextRenewal(t *testing.T) {
 			time.Sleep(ttl/3 + ttl/4)
 			if !s.suspectedAtWrite.Load() {
 				b.Errorf("with a TTL of %v, the standby has renewed without looking for the holder", ttl)
+			}
+		})
+	}
+}
+
+func TestHeirLooksForAHolderThatAloneHasNoticedAStall(t *testing.T) {
+	for stall, want := range map[time.Duration]bool{0: false, 2900 * time.Millisecond: true} {
+		inBubble(t, func(b *bubble) {
+			holder, holderStore := b.listeningNode("holder")
+			b.acquire(holder, "id")
+			heir, s := b.listeningNode("heir")
+			go func() { _, _ = heir.Acquire(b.Context(), "id", highlander.AcquireOptions{}) }()
+			time.Sleep(time.Minute)
+
+			holderStore.hangsUntil.Store(time.Now().Add(stall).UnixNano())
+			time.Sleep(stall)
+			holderStore.dropsWrites.Store(true)
+			time.Sleep(8 * time.Second)
+			if got := s.stall().SuspectsFailOver; got != want {
+				b.Errorf("after a stall of %v: SuspectsFailOver = %t", stall, got)
+			}
+		})
+	}
+}
+
+// switchingStore ends each watch after a few seconds, as a store does while it looks for a new primary.
+type switchingStore struct {
+	store.Store
+	watchErr error
+	isSteady atomic.Bool // according to the last renewal
+}
+
+func (s *switchingStore) Watch(ctx context.Context, tell func(store.Changes)) error {
+	ctx, cancel := context.WithTimeout(ctx, 4*time.Second)
+	defer cancel()
+	_ = s.Store.Watch(ctx, tell) // it ends with ctx
+	return s.watchErr
+}
+
+func (s *switchingStore) Swap(ctx context.Context, records ...store.Record) error {
+	s.isSteady.Store(strings.Contains(records[0].Value, `"steady"`))
+	return s.Store.Swap(ctx, records...)
+}
+
+// A sick host makes the others look for it, and they must still be witnesses of its outages.
+func TestOnlyAFailedWatchEndsASteadyConnection(t *testing.T) {
+	for _, err := range []error{nil, errors.New("connection reset")} {
+		inBubble(t, func(b *bubble) {
+			s := &switchingStore{Store: b.server.Open(), watchErr: err}
+			b.nodeWith("a", s).SetHint("idle")
+			time.Sleep(time.Minute)
+			if got := s.isSteady.Load(); got != (err == nil) {
+				b.Errorf("each watch returns %v; steady: %t", err, got)
 			}
 		})
 	}

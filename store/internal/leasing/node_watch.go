@@ -1,5 +1,7 @@
 package leasing
 
+import "time"
+
 // HandleChanges applies the records that the watch has reported. If they reveal that the server has lost
 // writes, it begins a roll call.
 func (n *Node) HandleChanges(changes Changes) {
@@ -61,6 +63,7 @@ func (n *Node) HandleChanges(changes Changes) {
 
 // HandleWatchError tells the node that the watch has failed.
 func (n *Node) HandleWatchError() {
+	n.connection.noteUnsteady()
 	n.own.noteFailure()
 	n.recovery.noteFailure(n.now)
 	if n.IsResting() {
@@ -115,7 +118,21 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 	case s.Beat > before.Beat:
 		n.noteRenewalOfOther()
 		n.connection.observe(s, n.now)
+		if n.endsShortStall(&before) {
+			n.ready.HolderStalled = true
+		}
 	}
+}
+
+// endsShortStall reports whether a holder's renewal, which has replaced the session before, is late enough for the
+// holder to have timed out. A longer stall of the server would have delayed this node's own renewal too.
+func (n *Node) endsShortStall(before *session) bool {
+	if !before.holdsAny() || before.Interval == 0 {
+		return false
+	}
+	dueAt := max(before.changedAt, before.holdingSince).Add(time.Duration(before.Interval)*time.Millisecond + n.watch.delay)
+	late := n.now.Sub(dueAt)
+	return late >= time.Second && late < idleWatchTimeout(n.config.TTL)
 }
 
 // confirmRenewal is called when the watch reports a change of this node's session. The argument is the
@@ -167,7 +184,6 @@ func (n *Node) handleWatchStart(changes Changes) {
 		n.lastAwake.at = n.now
 	}
 	n.watch.noteStart(n.now, changes.Delay, changes.Process)
-	n.connection.noteUnsteady()
 	n.tokenFloor = max(n.tokenFloor, changes.TokenFloor)
 	n.pause.extend(n.watchPauseEnd())
 	n.own.retryBy(n.now) // the server is reachable again, so retry an unconfirmed renewal now

@@ -29,6 +29,9 @@ type Ready struct {
 	// renewal of this node's session. A resting node rarely renews, so it also counts other nodes' renewals.
 	Renewed bool
 
+	// HolderStalled is true if the renewal of another holder was held up by a stall that this node may have missed.
+	HolderStalled bool
+
 	Expired    []Expiry // sessions of other nodes that this node has ended
 	Paused     []Pause
 	Resumed    bool // this node's roll call has ended
