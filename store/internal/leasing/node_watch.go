@@ -124,8 +124,9 @@ func (n *Node) handleSessionChange(s *session, r Record) {
 	}
 }
 
-// endsShortStall reports whether a holder's renewal, which has replaced the session before, is late enough for the
-// holder to have timed out. A longer stall of the server would have delayed this node's own renewal too.
+// endsShortStall reports whether a holder's renewal has arrived so late that the holder may have timed out. The
+// argument is the session before that renewal. A long delay does not count, because a long stall of the server would
+// have delayed this node's own renewal too.
 func (n *Node) endsShortStall(before *session) bool {
 	if !before.holdsAny() || before.Interval == 0 {
 		return false
