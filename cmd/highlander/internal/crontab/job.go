@@ -77,9 +77,6 @@ func (j *Job) setUser(entry cron.Entry) error {
 	if entry.Getenv("HOME") == "" {
 		j.Command.Dir = user.Home
 	}
-	if info, err := os.Stat(j.Command.Dir); err != nil || !info.IsDir() { // such as /nonexistent
-		j.Command.Dir = "/"
-	}
 	return nil
 }
 

@@ -51,7 +51,7 @@ func TestCommandRunsWithTheRightsOfItsUser(t *testing.T) {
 	defer func() { _ = r.Close() }()
 	g := startGuardWith(t, Options{Output: w})
 
-	for _, dir := range []string{ofGroup, private} {
+	for _, dir := range []string{ofGroup, private, ""} {
 		script := `echo $(id -u) $(id -G) >/dev/stdout && pwd >/dev/stderr`
 		c := Command{Path: "sh", Args: []string{"sh", "-c", script}, Dir: dir, User: nobody}
 		want(t, await(t, g.inBackground(t.Context(), c)), 0, nil)
@@ -62,7 +62,7 @@ func TestCommandRunsWithTheRightsOfItsUser(t *testing.T) {
 	g.Close()
 	_ = w.Close()
 	got, _ := io.ReadAll(r)
-	if want := "65534 65533 65532\n" + ofGroup + "\n65534 65533 65532\n/\n"; string(got) != want {
+	if want := "65534 65533 65532\n" + ofGroup + "\n" + strings.Repeat("65534 65533 65532\n/\n", 2); string(got) != want {
 		t.Errorf("the commands printed %q, want %q", got, want)
 	}
 }

@@ -69,15 +69,7 @@ func (l *launch) resolve() (Command, error) {
 	if c.User.isOwn() && errors.Is(c.User.tryChdir(""), syscall.EPERM) {
 		c.User = nil
 	}
-	if l.setCurrentPath(c.Dir); c.User.tryChdir(c.Dir) != nil {
-		// Fall back to the guard's own directory. Dir may have been renamed, or lie below a directory
-		// that the user may not enter. Another user must not get the guard's directory, though, since it
-		// may lie below one that is closed to that user.
-		c.Dir = ""
-		if c.User != nil && !c.User.isOwn() {
-			c.Dir = "/"
-		}
-	}
+	c.Dir = l.chooseDir(c.User)
 	if len(paths) > 0 {
 		i := slices.IndexFunc(paths, func(dir string) bool {
 			l.setCurrentPath(dir)
@@ -97,6 +89,21 @@ func (l *launch) resolve() (Command, error) {
 		c.Path = Self()
 	}
 	return c, nil
+}
+
+// chooseDir returns the directory in which the command starts as user, or "" for the guard's own.
+func (l *launch) chooseDir(user *User) string {
+	dir := l.order.Command.Dir
+	l.setCurrentPath(dir)
+	switch {
+	case dir != "" && user.tryChdir(dir+"/") == nil: // the slash rules out an executable file
+		return dir
+	case l.order.Command.User != nil:
+		// Another user must not get the guard's directory, which may lie below one that is closed to
+		// that user.
+		return "/"
+	}
+	return ""
 }
 
 func isProgram(path string) bool {
