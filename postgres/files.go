@@ -52,6 +52,9 @@ func (d *dsn) prepareFiles() (*preparedFiles, error) {
 		if !isGiven {
 			path = cmp.Or(service[param.name], os.Getenv(param.env), inHome(param.inHome))
 		}
+		if located := smallfile.Locate(path); located != path {
+			path, p.text = located, withSetting(p.text, param.name, located)
+		}
 		paths[param.name] = path
 		if err := smallfile.Check(path, smallfile.MaxPEM); err != nil {
 			return p, fmt.Errorf("%s: %w", param.name, err)

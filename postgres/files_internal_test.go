@@ -6,8 +6,27 @@ import (
 	"strings"
 	"testing"
 
+	"highlander/internal/connect/smallfile"
 	"highlander/internal/test/servers"
 )
+
+func TestPgxReadsAFileWhereItIsLocated(t *testing.T) {
+	cert, _, err := servers.WriteSelfSigned(t.TempDir(), "127.0.0.1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	original := smallfile.Locate
+	t.Cleanup(func() { smallfile.Locate = original })
+	smallfile.Locate = strings.NewReplacer("former.pem", cert).Replace
+
+	d, err := parseDSN("postgres://app@db/app?sslmode=verify-full&sslrootcert=former.pem")
+	if err == nil {
+		_, err = d.connConfig()
+	}
+	if err != nil {
+		t.Error(err)
+	}
+}
 
 func TestFilesSavedOnWindowsAreRead(t *testing.T) {
 	dir := t.TempDir()

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"syscall"
 	"time"
@@ -148,7 +147,6 @@ func flagNames(set *pflag.FlagSet) string {
 
 // newJob returns a job that lacks its id, its schedule and its program.
 func (f *jobFlags) newJob() crontab.Job {
-	dir, _ := os.Getwd() // after an error, the command inherits the directory
 	return crontab.Job{
 		Job: cron.Job{
 			Zone:       f.zone,
@@ -162,7 +160,7 @@ func (f *jobFlags) newJob() crontab.Job {
 			Rerun:      f.rerun,
 		},
 		ZoneGiven:     f.zoneGiven,
-		Command:       guard.Command{Dir: dir, StopSignal: f.stopSignal, Shutdown: f.shutdown},
+		Command:       guard.Command{StopSignal: f.stopSignal, Shutdown: f.shutdown},
 		RawOutput:     f.rawOutput,
 		PrivateOutput: f.private,
 	}

@@ -18,6 +18,7 @@ import (
 	"highlander/cmd/highlander/internal/cli/help"
 	"highlander/cmd/highlander/internal/cli/target"
 	"highlander/cmd/highlander/internal/guard"
+	"highlander/cmd/highlander/internal/workdir"
 	"highlander/internal/base/async"
 	"highlander/internal/base/release"
 	"highlander/internal/base/safeerr"
@@ -27,6 +28,8 @@ import (
 func main() {
 	guard.Main(target.OpenStore)
 	fleet.Main(nil, nil)
+	dir, _ := os.Getwd() // it prefers $PWD, which keeps a symbolic link in the name
+	workdir.Init(dir)
 	os.Exit(execute(os.Args[1:], os.Stdout, os.Stderr))
 }
 

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"os/exec"
 	"runtime"
 	"strings"
@@ -206,13 +205,9 @@ func (f *runFlags) parseCommand(cmd *cobra.Command, args []string) error {
 		return cli.UsageErrorf("the command cannot be run: %w", err)
 	}
 
-	// Getwd prefers $PWD, which keeps a symbolic link such as /srv/app/current in the name.
-	// After an error, the command inherits the directory.
-	dir, _ := os.Getwd()
 	f.Command = guard.Command{
 		Path:       args[0],
 		Args:       args,
-		Dir:        dir,
 		StopSignal: stopSignal,
 		SignalMain: f.signalMain,
 		Shutdown:   f.shutdown,

@@ -27,6 +27,10 @@ const byteOrderMark = "\ufeff"
 
 var errNotRegular = errors.New("it is not a regular file")
 
+// Locate returns the path at which a file is to be read. The command replaces it at its start, so
+// that relative paths follow a deploy. In other programs they follow the working directory.
+var Locate = func(path string) string { return path }
+
 // Read returns the text of a file in UTF-8. A path may begin with "~/". Errors are of type
 // *fs.PathError.
 func Read(path string, limit int64) ([]byte, error) {
@@ -35,10 +39,11 @@ func Read(path string, limit int64) ([]byte, error) {
 }
 
 // Stat is os.Stat for a path that Read accepts.
-func Stat(path string) (fs.FileInfo, error) { return os.Stat(ExpandHome(path)) }
+func Stat(path string) (fs.FileInfo, error) { return os.Stat(Locate(ExpandHome(path))) }
 
 // ReadRaw returns the bytes of a regular file of at most limit bytes.
 func ReadRaw(path string, limit int64) ([]byte, error) {
+	path = Locate(path)
 	if info, err := os.Stat(path); err == nil { // otherwise Open reports the error
 		if err := checkInfo(path, info, limit); err != nil {
 			return nil, err

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"highlander/cmd/highlander/internal/workdir"
 )
 
 var (
@@ -35,7 +37,10 @@ func MissingProgram(command, path string) (program string, missing bool) {
 	return program, !slices.ContainsFunc(filepath.SplitList(path), func(dir string) bool { return isExecutable(filepath.Join(dir, program)) })
 }
 
-func isExecutable(file string) bool {
+func isExecutable(file string) bool { return lookPath(file) == nil }
+
+func lookPath(file string) error {
+	workdir.Follow(file)
 	_, err := exec.LookPath(file)
-	return err == nil
+	return err
 }

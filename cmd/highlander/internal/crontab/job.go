@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"time"
@@ -48,11 +47,11 @@ func definitionOf(entry cron.Entry) string {
 func (j *Job) setCommand(entry cron.Entry) error {
 	shell := cmp.Or(entry.Getenv("SHELL"), defaultShell)
 	j.Env = append(slices.Clip(entry.Env), "SHELL="+shell)
-	j.Command.Dir = cmp.Or(entry.Getenv("HOME"), j.Command.Dir)
+	j.Command.Dir = entry.Getenv("HOME")
 	j.Command.Path, j.Command.Args = shell, []string{shell, "-c", entry.Command}
 	j.Input = entry.Input
 
-	if _, err := exec.LookPath(shell); err != nil {
+	if err := lookPath(shell); err != nil {
 		return fmt.Errorf("its SHELL cannot be run: %w", err)
 	}
 	return nil
@@ -74,9 +73,7 @@ func (j *Job) setUser(entry cron.Entry) error {
 
 	// As in cron, the file may set HOME, but not the name of the user. The last value counts.
 	j.Env = slices.Concat([]string{"HOME=" + user.Home}, j.Env, []string{"USER=" + entry.User, "LOGNAME=" + entry.User})
-	if entry.Getenv("HOME") == "" {
-		j.Command.Dir = user.Home
-	}
+	j.Command.Dir = cmp.Or(j.Command.Dir, user.Home)
 	return nil
 }
 

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"highlander/cmd/highlander/internal/workdir"
 )
 
 const (
@@ -97,6 +99,7 @@ func (r *Reloader) hasSettled(content snapshot, unchanged int) bool {
 var errNotRegular = errors.New("it is not a regular file, and cannot be read again")
 
 func (r *Reloader) read() snapshot {
+	workdir.Follow(r.file.Path)
 	if info, err := os.Stat(r.file.Path); err == nil && !info.Mode().IsRegular() { // such as a pipe
 		return snapshot{err: errNotRegular}
 	}

@@ -210,6 +210,45 @@ func TestStandbyRunsWhatWasDeployedWhileItWaited(t *testing.T) {
 	}
 }
 
+func TestCrontabCommandsChecksAndMessagesFollowTheLink(t *testing.T) {
+	t.Parallel()
+	root := t.TempDir()
+	for _, version := range []string{"1", "2", "3"} {
+		dir := root + "/v" + version
+		writeScript(t, dir+"/job", `echo "crontab $1, program `+version+`."; test ! -e fails`)
+		writeScript(t, dir+"/ok", "touch "+root+"/checked"+version)
+		writeScript(t, dir+"/tell", "touch "+root+"/told"+version)
+		writeScript(t, dir+"/bin/only"+version, "")
+		text := "# id: job\n@every 1s ./job " + version + "\nPATH=bin\n@yearly only" + version + "\n"
+		must(t, os.WriteFile(dir+"/crontab", []byte(text), 0o600))
+	}
+	must(t, os.WriteFile(root+"/v3/fails", nil, 0o600))
+	must(t, os.Symlink("v1", root+"/current"))
+	p := prepare(t, "cron", "--id", "shop", "--file", "crontab", "--cluster", patientAlone, "--only-if", "./ok", "--on-failure", "./tell")
+	p.cmd.Path, _ = filepath.Abs(p.cmd.Path)
+	p.cmd.Env = append(p.cmd.Env, "ROOT="+root)
+	p.inShell(`cd "$ROOT/current"; exec "$@"`).start()
+	p.stderr.next("job output", "crontab 1, program 1.")
+
+	must(t, os.Symlink("v2", root+"/next"))
+	must(t, os.Rename(root+"/next", root+"/current"))
+	must(t, os.RemoveAll(root+"/v1"))
+	p.stderr.next("the crontab was reloaded", "file=crontab ")
+	p.stderr.next("job output", "crontab 2, program 2.")
+
+	must(t, os.Remove(root+"/current"))
+	p.signal(syscall.SIGUSR2)
+	p.stderr.next("the crontab was reloaded")
+	p.stderr.next("job output", "crontab 2, program 2.")
+
+	must(t, os.Symlink("v3", root+"/current"))
+	p.stderr.next("job output", "crontab 3, program 3.")
+	pollUntil(t, "the check and the message of the new release", func() bool { return exists(root+"/checked3") && exists(root+"/told3") })
+	if p.stderr.count("is not installed") > 0 {
+		t.Errorf("the programs were looked for in another release:\n%s", p.stderr.all())
+	}
+}
+
 func TestFlagsAfterTheCommandAreItsOwn(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{

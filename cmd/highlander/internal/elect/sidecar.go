@@ -119,7 +119,7 @@ func (s *sidecar) serve(ctx context.Context) error {
 		return err
 	}
 	defer witness.Close()
-	checks, err := node.StartChecks(s.cfg.Checks, "", highlander.LeaseInfo{ID: s.cfg.ID, Node: cluster.Node()})
+	checks, err := node.StartChecks(s.cfg.Checks, highlander.LeaseInfo{ID: s.cfg.ID, Node: cluster.Node()})
 	if err != nil {
 		return err
 	}

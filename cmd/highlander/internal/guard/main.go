@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"highlander/cmd/highlander/internal/guard/guardproc"
+	"highlander/cmd/highlander/internal/workdir"
 	"highlander/internal/base/retry"
 	"highlander/internal/sys/lifefile"
 	"highlander/store"
@@ -25,6 +26,7 @@ func Main(openStore func(url string) (store.Store, error)) {
 	if !guardproc.HasSession() {
 		return
 	}
+	workdir.Init(guardproc.WorkDir()) // the URL of the server may name files
 	endSession(guardproc.Serve(), openStore)
 	os.Exit(0)
 }

@@ -20,6 +20,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"highlander/cmd/highlander/internal/workdir"
 	"highlander/internal/sys/proc"
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
@@ -432,6 +433,8 @@ func soon() time.Time { return time.Now().Add(shortDeadline) }
 
 // highlanderMain does what the test says on descriptor 3, and reports on 4.
 func highlanderMain() {
+	dir, _ := os.Getwd()
+	workdir.Init(dir)
 	unix.CloseOnExec(3)
 	unix.CloseOnExec(4)
 	control, report := bufio.NewScanner(os.NewFile(3, "control")), os.NewFile(4, "report")

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"highlander/cmd/highlander/internal/guard/guardproc"
+	"highlander/cmd/highlander/internal/workdir"
 )
 
 // liveGuards has the PIDs of all guards of this process, so that killOrphans does not mistake a guard
@@ -122,7 +123,7 @@ func spawn(opts Options, orders *os.File) (*exec.Cmd, *os.File, error) {
 	if opts.Session.Server != "" {
 		cmd.Args = append(cmd.Args, guardproc.SessionMode)
 	}
-	cmd.Env = guardproc.Environ()
+	cmd.Env = guardproc.Environ(workdir.Name())
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.ExtraFiles = []*os.File{orders, guardsEnd, opts.Port}
 	if opts.Port == nil {

@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"highlander/internal/connect/smallfile"
 	"highlander/internal/test/suite"
 	"highlander/store"
 )
@@ -56,7 +57,15 @@ type leaseStore struct {
 	addr string
 }
 
-func openLeaseStore(addr string) (store.Store, error) { return leaseStore{addr: addr}, nil }
+// addrFile stands for a URL that names a file. The file has the address.
+const addrFile = "address"
+
+func openLeaseStore(addr string) (_ store.Store, err error) {
+	if addr == addrFile {
+		addr, err = smallfile.Password(addrFile)
+	}
+	return leaseStore{addr: addr}, err
+}
 
 func (s leaseStore) Close() error { return nil }
 
@@ -175,6 +184,20 @@ func TestGuardEndsTheSessionAfterTheDeathOfHighlander(t *testing.T) {
 		s.answer(t, conn)
 		gone(t, h.guard)
 	}
+}
+
+func TestGuardEndsTheSessionWithTheFilesOfTheCurrentRelease(t *testing.T) {
+	s, first, second, link := newLeaseServer(t), t.TempDir(), t.TempDir(), filepath.Join(t.TempDir(), "current")
+	suite.Must(t, errors.Join(os.Symlink(first, link), os.WriteFile(filepath.Join(second, addrFile), []byte(s.addr()), 0o600)))
+	h := launch(t, Command{}, func(cmd *exec.Cmd) {
+		cmd.Dir, cmd.Env = link, append(cmd.Env, "PWD="+link, sessionEnv+"="+addrFile)
+	})
+	h.ready(t)
+
+	suite.Must(t, errors.Join(os.Remove(link), os.Symlink(second, link)))
+	killAtOnce(t, h.cmd.Process.Pid)
+	s.answer(t, s.asked(t))
+	gone(t, h.guard)
 }
 
 // A process that nobody may kill is waited for: as long as it lives, the

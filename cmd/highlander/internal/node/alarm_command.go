@@ -41,7 +41,7 @@ func (a *Alarm) runToEnd(flag string, args, env []string, exited func(error)) (e
 	}
 	var check *commandCheck
 	hasForked := false
-	check, err = startCommandCheck(args, "", highlander.LeaseInfo{}, func(exit guard.Exit) {
+	check, err = startCommandCheck(args, highlander.LeaseInfo{}, func(exit guard.Exit) {
 		hasForked = true
 		exited(errorOfExit(exit, check.lastLine()))
 	})

@@ -35,9 +35,9 @@ type Checks struct {
 	commands []*commandCheck
 }
 
-// StartChecks prepares the checks that cfg asks for. dir is their working directory, and
-// standby describes this node to checks that run without a lease. If it succeeds, call [Checks.Close].
-func StartChecks(cfg CheckConfig, dir string, standby highlander.LeaseInfo) (*Checks, error) {
+// StartChecks prepares the checks that cfg asks for. standby describes this node to checks that run
+// without a lease. If it succeeds, call [Checks.Close].
+func StartChecks(cfg CheckConfig, standby highlander.LeaseInfo) (*Checks, error) {
 	c := &Checks{health: cfg.Health, onlyIf: cfg.OnlyIf}
 	var health []func(context.Context) error
 
@@ -45,7 +45,7 @@ func StartChecks(cfg CheckConfig, dir string, standby highlander.LeaseInfo) (*Ch
 		health = append(health, func(ctx context.Context) error { return checkURL(ctx, cfg.HealthURL) })
 	}
 	if cfg.HealthArgs != nil {
-		check, err := startCommandCheck(cfg.HealthArgs, dir, standby, nil)
+		check, err := startCommandCheck(cfg.HealthArgs, standby, nil)
 		if err != nil {
 			return nil, fmt.Errorf("--health-cmd: %w", err)
 		}
@@ -58,7 +58,7 @@ func StartChecks(cfg CheckConfig, dir string, standby highlander.LeaseInfo) (*Ch
 	}
 
 	if cfg.OnlyIfArgs != nil {
-		check, err := startCommandCheck(cfg.OnlyIfArgs, dir, standby, nil)
+		check, err := startCommandCheck(cfg.OnlyIfArgs, standby, nil)
 		if err != nil {
 			c.Close()
 			return nil, fmt.Errorf("--only-if: %w", err)

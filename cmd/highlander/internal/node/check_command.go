@@ -31,7 +31,7 @@ type commandCheck struct {
 // startCommandCheck starts the guard for a command, but does not run the command yet. standby provides
 // the command's environment variables when it runs without a lease. background may be nil: see
 // [guard.Options].
-func startCommandCheck(args []string, dir string, standby highlander.LeaseInfo, background func(guard.Exit)) (*commandCheck, error) {
+func startCommandCheck(args []string, standby highlander.LeaseInfo, background func(guard.Exit)) (*commandCheck, error) {
 	output, err := pool.StartCapture()
 	if err != nil {
 		return nil, err
@@ -42,7 +42,7 @@ func startCommandCheck(args []string, dir string, standby highlander.LeaseInfo, 
 		return nil, err
 	}
 	return &commandCheck{
-		command: guard.Command{Path: args[0], Args: args, Dir: dir},
+		command: guard.Command{Path: args[0], Args: args},
 		standby: standby,
 		guard:   client,
 		output:  output,

@@ -134,7 +134,7 @@ func (n *cronNode) serve(ctx context.Context) error {
 	}
 	defer n.guards.Close()
 
-	checks, err := StartChecks(n.cfg.Checks, "", highlander.LeaseInfo{ID: n.cfg.ID, Node: cluster.Node()})
+	checks, err := StartChecks(n.cfg.Checks, highlander.LeaseInfo{ID: n.cfg.ID, Node: cluster.Node()})
 	if err != nil {
 		return err
 	}

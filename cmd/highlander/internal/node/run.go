@@ -226,7 +226,7 @@ func (r *runner) serve(ctx, aborting context.Context) error {
 		return err
 	}
 	defer r.program.close()
-	checks, err := StartChecks(r.cfg.Checks, r.cfg.Command.Dir, highlander.LeaseInfo{ID: r.cfg.ID, Node: cluster.Node()})
+	checks, err := StartChecks(r.cfg.Checks, highlander.LeaseInfo{ID: r.cfg.ID, Node: cluster.Node()})
 	if err != nil {
 		return err
 	}

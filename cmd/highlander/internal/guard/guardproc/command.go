@@ -45,7 +45,7 @@ type Command struct {
 	Env  []string // the whole environment, as key=value
 
 	// Dir is the working directory. If it is empty or cannot be entered at the start, the command runs
-	// in highlander's working directory, or in / if it has a User.
+	// in highlander's working directory, which is looked up by name, or in / if it has a User.
 	Dir string
 
 	// User is the user as whom the command runs, and whose permissions apply to Path and Dir. If it is

@@ -66,15 +66,21 @@ func HasSession() bool {
 	return len(os.Args) == 3 && os.Args[1] == GuardMode && os.Args[2] == SessionMode
 }
 
-// Environ returns the environment for a guard process: highlander's own, plus settings for the Go
-// runtime.
+// Environ returns the environment for a guard process: highlander's own, plus the name of its working
+// directory and settings for the Go runtime.
 //
 // Starting a command occupies one of the GOMAXPROCS processors until the program is loaded, which can
 // take arbitrarily long. A garbage collection that began meanwhile would stop all goroutines for that
 // long, including the goroutine that enforces deadlines. So a guard has a second processor, automatic
 // collection is off, and the guard calls runtime.GC itself while no command is starting. More than two
 // processors would only cost memory.
-func Environ() []string { return append(os.Environ(), "GOMAXPROCS=2", "GOGC=off", "GOMEMLIMIT=off") }
+func Environ(workDir string) []string {
+	return append(os.Environ(), "PWD="+workDir, "GOMAXPROCS=2", "GOGC=off", "GOMEMLIMIT=off")
+}
+
+// WorkDir returns, in a guard, the name of highlander's working directory. Unlike [os.Getwd], it also
+// returns a name that has led elsewhere since a deploy.
+func WorkDir() string { return os.Getenv("PWD") }
 
 // Self returns the path of this binary. On Linux it stays valid when the file is replaced.
 func Self() string {

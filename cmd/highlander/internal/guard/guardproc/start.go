@@ -94,6 +94,9 @@ func (l *launch) resolve() (Command, error) {
 // chooseDir returns the directory in which the command starts as user, or "" for the guard's own.
 func (l *launch) chooseDir(user *User) string {
 	dir := l.order.Command.Dir
+	if isRelative := dir != "" && dir[0] != '/'; isRelative {
+		l.enterWorkDir()
+	}
 	l.setCurrentPath(dir)
 	switch {
 	case dir != "" && user.tryChdir(dir+"/") == nil: // the slash rules out an executable file
@@ -103,7 +106,16 @@ func (l *launch) chooseDir(user *User) string {
 		// that user.
 		return "/"
 	}
+	l.enterWorkDir()
 	return ""
+}
+
+// enterWorkDir moves the guard to where the name of highlander's working directory leads now. If it
+// leads nowhere, the guard stays: a link may be missing for a moment, or the directory may have been
+// renamed, or lie below a directory that the user may not enter.
+func (l *launch) enterWorkDir() {
+	l.setCurrentPath(WorkDir())
+	_ = syscall.Chdir(WorkDir())
 }
 
 func isProgram(path string) bool {
