@@ -220,7 +220,7 @@ func (f *cronFlags) parseFile(cmd *cobra.Command) error {
 		f.tab.System = &system
 	}
 
-	data, err := f.tab.Read()
+	data, err := f.tab.Load()
 	if err != nil {
 		return cli.UsageErrorf("--file: %w", err)
 	}

@@ -19,6 +19,9 @@ type Copy struct {
 	Jobs int
 	Bad  bool // the file could not be reloaded; the other fields describe the last good file
 
+	// Stale says that the file is mounted by itself, and was replaced outside the mount.
+	Stale bool
+
 	// Digest is a hash that is the same for copies with the same jobs, in any order. It is short so
 	// that it reveals little about the commands, because everyone who can read the cluster sees it.
 	// All releases must compute the same value.
@@ -44,14 +47,17 @@ func copyOf(name string, jobs []Job) Copy {
 }
 
 // Hint encodes c as a node's hint. Crontabs without a name are not compared between nodes, so for
-// them it returns "" unless the file is bad or has no jobs.
+// them it returns "" unless the file is bad, is stale or has no jobs.
 func (c Copy) Hint() hooks.Hint {
-	if c.Name == "" && !c.Bad && c.Jobs > 0 {
+	if c.Name == "" && !c.Bad && !c.Stale && c.Jobs > 0 {
 		return ""
 	}
 	values := url.Values{"crontab": {c.Name}, "jobs": {strconv.Itoa(c.Jobs)}, "digest": {c.Digest}}
 	if c.Bad {
 		values.Set("bad", "true")
+	}
+	if c.Stale {
+		values.Set("stale", "true")
 	}
 	return hooks.Hint(values.Encode())
 }
@@ -63,7 +69,7 @@ func CopyOn(m highlander.Member) (_ Copy, found bool) {
 	if err != nil || !values.Has("crontab") {
 		return Copy{}, false
 	}
-	return Copy{Name: values.Get("crontab"), Jobs: jobs, Bad: values.Has("bad"), Digest: values.Get("digest")}, true
+	return Copy{Name: values.Get("crontab"), Jobs: jobs, Bad: values.Has("bad"), Stale: values.Has("stale"), Digest: values.Get("digest")}, true
 }
 
 // publishCopy publishes the summary of this node's crontab as its hint. The caller must hold s.mu.
@@ -72,5 +78,6 @@ func (s *Set) publishCopy() {
 	// Publish only that the reload has failed, because the error's text may quote secrets from the
 	// file.
 	c.Bad = s.reloadErr != nil
+	c.Stale = s.stale
 	s.Hint.SetHint(c.Hint())
 }

@@ -68,6 +68,7 @@ type Set struct {
 	mu      sync.Mutex
 	jobs    []Job // the jobs of the last Update, with ids from JobID; replaced as a whole, never modified
 
+	stale     bool          // guarded by mu; see Copy.Stale
 	reloadErr error         // guarded by mu
 	reloaded  chan struct{} // signaled when reloadErr was set
 
@@ -134,6 +135,14 @@ func (s *Set) SetReloadError(err error) {
 	s.reloadErr = err
 	s.publishCopy()
 	notify(s.reloaded)
+}
+
+// SetStale sets [Copy.Stale] of this node's copy.
+func (s *Set) SetStale(stale bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stale = stale
+	s.publishCopy()
 }
 
 func (s *Set) reloadError() error {

@@ -26,6 +26,7 @@ type nodeCopy struct {
 }
 
 func (c nodeCopy) isBad() bool   { return c.Bad }
+func (c nodeCopy) isStale() bool { return c.Stale }
 func (c nodeCopy) isEmpty() bool { return c.Jobs == 0 }
 
 // copiesIn returns the crontab copies that the responding nodes have published. It skips nodes that publish
@@ -41,11 +42,11 @@ func copiesIn(report highlander.Report) crontabCopies {
 }
 
 // problemOf returns a warning if id is the name of a crontab with an invalid copy, an empty copy on its holder,
-// or copies that differ. Otherwise it returns the zero value.
+// copies that differ, or a stale copy. Otherwise it returns the zero value.
 func (c crontabCopies) problemOf(id highlander.IDStatus) Problem {
 	copies := c[id.ID]
 	versions := describeVersions(copies, id.Holder.Node)
-	bad := hostsWith(copies, nodeCopy.isBad)
+	bad, stale := hostsWith(copies, nodeCopy.isBad), hostsWith(copies, nodeCopy.isStale)
 	isActiveAndEmpty := func(c nodeCopy) bool { return c.node == id.Holder.Node && c.isEmpty() }
 
 	var p Problem
@@ -56,6 +57,8 @@ func (c crontabCopies) problemOf(id highlander.IDStatus) Problem {
 		p = Problem{Kind: EmptyCrontab, Detail: "on " + Host(id.Holder.Node) + ": no job runs"}
 	case versions != "":
 		return Problem{Kind: CopiesDiffer, Detail: versions}
+	case stale != "":
+		p = Problem{Kind: StaleCrontab, Detail: "on " + stale + ": " + staleFileDetail}
 	}
 	if versions != "" {
 		p.Detail += "; " + versions
@@ -63,9 +66,12 @@ func (c crontabCopies) problemOf(id highlander.IDStatus) Problem {
 	return p
 }
 
-const badFileDetail = "the file cannot be loaded, and the log there says why"
+const (
+	badFileDetail   = "the file cannot be loaded, and the log there says why"
+	staleFileDetail = "the mounted file was replaced; restart the container, and mount the directory instead"
+)
 
-// problemsOfUnnamed returns the warnings about invalid or empty crontabs that have no name. Their subject is
+// problemsOfUnnamed returns the warnings about invalid, empty or stale crontabs that have no name. Their subject is
 // the hosts, because such a crontab has no id. Their copies are not compared, because without a name it is
 // unknown which copies should be equal.
 func (c crontabCopies) problemsOfUnnamed() []Problem {
@@ -75,6 +81,9 @@ func (c crontabCopies) problemsOfUnnamed() []Problem {
 	}
 	if hosts := hostsWith(c[""], nodeCopy.isEmpty); hosts != "" {
 		problems = append(problems, Problem{Kind: EmptyCrontab, Severity: Warning, Subject: hosts, Detail: "no job runs there"})
+	}
+	if hosts := hostsWith(c[""], nodeCopy.isStale); hosts != "" {
+		problems = append(problems, Problem{Kind: StaleCrontab, Severity: Warning, Subject: hosts, Detail: staleFileDetail})
 	}
 	return problems
 }
@@ -146,7 +155,7 @@ func (a Assessment) CrontabProblems(names []string) []Problem {
 	for _, id := range a.IDs {
 		p := a.byID[id.ID]
 		isWanted := len(names) == 0 || slices.Contains(names, id.ID)
-		if isWanted && a.isCrontab(id) && slices.Contains([]Kind{Stuck, Paused, BadCrontab, EmptyCrontab, CopiesDiffer}, p.Kind) {
+		if isWanted && a.isCrontab(id) && slices.Contains([]Kind{Stuck, Paused, BadCrontab, EmptyCrontab, CopiesDiffer, StaleCrontab}, p.Kind) {
 			problems = append(problems, p)
 		}
 	}

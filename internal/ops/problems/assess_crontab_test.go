@@ -17,6 +17,10 @@ func TestCopiesOfACrontab(t *testing.T) {
 		c.Bad = true
 		return c
 	}
+	stale := func(c jobset.Copy) jobset.Copy {
+		c.Stale = true
+		return c
+	}
 	old, edited := jobset.Copy{Name: "shop", Jobs: 2, Digest: "aa"}, jobset.Copy{Name: "shop", Jobs: 1, Digest: "bb"}
 	empty, unnamed := jobset.Copy{Name: "shop", Digest: "00"}, jobset.Copy{Jobs: 1, Digest: "cc"}
 	silent := on("c#1", bad(edited))
@@ -43,6 +47,12 @@ func TestCopiesOfACrontab(t *testing.T) {
 		}},
 		"standby that has missed an edit": {members: members{on("b#1", edited), on("c#1", bad(old))}, want: []string{
 			"shop: bad crontab, on c: " + badFileDetail + "; active copy bb (1 job) on b; copy aa (2 jobs) on c",
+		}},
+		"stale mount": {members: members{on("b#1", stale(old)), on("c#1", old)}, want: []string{
+			"shop: stale crontab, on b: " + staleFileDetail,
+		}},
+		"stale mount without a name": {members: members{on("a#1", stale(unnamed))}, want: []string{
+			"a: stale crontab, " + staleFileDetail,
 		}},
 		"bad holder": {members: members{on("b#1", bad(old))}, failure: &highlander.Failure{Node: "b#1", Stuck: true, Error: "line 2"}, want: []string{
 			"shop: stuck, on b: line 2",

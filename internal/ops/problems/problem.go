@@ -44,6 +44,7 @@ const (
 	BadCrontab   Kind = "bad crontab"
 	EmptyCrontab Kind = "empty crontab"
 	CopiesDiffer Kind = "copies differ"
+	StaleCrontab Kind = "stale crontab"
 
 	// Problems of the cluster as a whole.
 	WorkPaused  Kind = "new work paused"
@@ -66,7 +67,7 @@ var (
 	errorKinds   = []Kind{NoHolder, HolderSilent, CrashLoop, Stuck, Failed, InterruptedOften, Overdue, ClockAhead, RunHangs, RunFailed, TickMissed}
 	warningKinds = []Kind{
 		WorkPaused, RidingOut, Unreachable, RanTwice, HeldTwice, ClosedPort, UnsafeQuorum, NoSpareHost, BadFolder, NotifyFails,
-		BadRevision, RunSlow, LongQueued, SkipsTicks, Unsteady, Paused, BadCrontab, EmptyCrontab, CopiesDiffer, Interrupted, NoStandby,
+		BadRevision, RunSlow, LongQueued, SkipsTicks, Unsteady, Paused, BadCrontab, EmptyCrontab, CopiesDiffer, StaleCrontab, Interrupted, NoStandby,
 	}
 	byUrgency = slices.Concat(errorKinds, warningKinds)
 )

@@ -128,7 +128,7 @@ func TestNamesOfProblemsStay(t *testing.T) {
 		problems.Unreachable: "unreachable", alarm.NoAnswer: "cluster does not answer",
 		problems.ClosedPort: "closed port", problems.UnsafeQuorum: "unsafe quorum", problems.BadFolder: "bad state folder",
 		problems.NoSpareHost: "no spare host", problems.SkipsTicks: "keeps skipping ticks", problems.LongQueued: "queued too long",
-		problems.NotifyFails: "notify fails",
+		problems.NotifyFails: "notify fails", problems.StaleCrontab: "stale crontab",
 	} {
 		if string(got) != want {
 			t.Errorf("the problem %q is now %q", want, got)

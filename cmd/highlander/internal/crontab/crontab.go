@@ -41,10 +41,17 @@ type File struct {
 	// NewJob returns a job that lacks its id, its schedule and its program. The flags are those of
 	// the comments above its line, and may override zone.
 	NewJob func(zone *time.Location, flags []string) (Job, error)
+
+	mount fileMount // set by Load
 }
 
-// Read returns the content of the file.
-func (f *File) Read() ([]byte, error) {
+// Load reads the file for the first time.
+func (f *File) Load() ([]byte, error) {
+	f.mount = mountOf(f.Path)
+	return f.read()
+}
+
+func (f *File) read() ([]byte, error) {
 	file, err := os.Open(f.Path)
 	if err != nil {
 		return nil, err

@@ -27,14 +27,16 @@ const (
 
 // Reloader follows the crontab file of a node.
 type Reloader struct {
-	file   *File
-	log    *slog.Logger
-	update func([]Job)
-	report func(error) // gets the result of each check of the file
-	failed prometheus.Gauge
+	file        *File
+	log         *slog.Logger
+	update      func([]Job)
+	report      func(error) // gets the result of each check of the file
+	reportStale func(bool)
+	failed      prometheus.Gauge
 
 	active  snapshot // what the jobs were made of
 	handled snapshot // the last change that was applied or reported
+	stale   bool     // see fileMount
 }
 
 // snapshot is the result of reading the file once.
@@ -49,13 +51,14 @@ func (c snapshot) equal(other snapshot) bool {
 
 // NewReloader returns a reloader for a file whose content was data when the running jobs were made.
 // It calls report with the result of each check of the file, and then update if it reloads the jobs.
-func NewReloader(file *File, data []byte, log *slog.Logger, update func([]Job), report func(error)) *Reloader {
+// It calls reportStale when the mount of the file becomes stale, or is no longer stale.
+func NewReloader(file *File, data []byte, log *slog.Logger, update func([]Job), report func(error), reportStale func(bool)) *Reloader {
 	first := snapshot{data: data}
 	failed := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "highlander_cron_reload_failed",
 		Help: "1 if the crontab file of this process is bad or missing, else 0.",
 	})
-	return &Reloader{file: file, log: log, update: update, report: report, failed: failed, active: first, handled: first}
+	return &Reloader{file: file, log: log, update: update, report: report, reportStale: reportStale, failed: failed, active: first, handled: first}
 }
 
 // Metric returns the gauge that is 1 while the file is bad or missing.
@@ -74,9 +77,12 @@ func (r *Reloader) Run(ctx context.Context, requests <-chan struct{}) {
 		case <-ctx.Done():
 			return
 		case <-requests:
-			r.reload(r.read())
+			content := r.read()
+			r.checkMount(true)
+			r.reload(content)
 		case <-check:
 			content := r.read()
+			r.checkMount(false)
 			if unchanged++; !content.equal(last) {
 				last, unchanged = content, 0
 			}
@@ -103,8 +109,21 @@ func (r *Reloader) read() snapshot {
 	if info, err := os.Stat(r.file.Path); err == nil && !info.Mode().IsRegular() { // such as a pipe
 		return snapshot{err: errNotRegular}
 	}
-	data, err := r.file.Read()
+	data, err := r.file.read()
 	return snapshot{data: data, err: err}
+}
+
+// checkMount warns when the mount of the file becomes stale, and again at each request. That is no
+// failed reload: the new file may have the same content, and a restart would load it.
+func (r *Reloader) checkMount(requested bool) {
+	stale := r.file.mount.isStale(r.file.Path)
+	if stale && (requested || !r.stale) {
+		r.log.Warn("the crontab was replaced on the host, but its mount still has the old file; restart the container, and mount the directory instead", "file", r.file.Path)
+	}
+	if stale != r.stale {
+		r.stale = stale
+		r.reportStale(stale)
+	}
 }
 
 // handleChange reloads a named crontab, and only checks one without a name: replicas that reload that
@@ -127,8 +146,12 @@ func (r *Reloader) reload(content snapshot) {
 		return
 	}
 
+	isOldFile := r.stale && content.equal(r.active)
 	r.active = content
-	r.update(jobs)
+	r.update(jobs) // even of the old file, since its users may have changed
+	if isOldFile {
+		return
+	}
 	r.log.Info("the crontab was reloaded", "file", r.file.Path, "jobs", len(jobs))
 	r.file.LogJobs(r.log, jobs, warnings)
 }

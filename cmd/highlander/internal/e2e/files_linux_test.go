@@ -249,6 +249,46 @@ func TestCrontabCommandsChecksAndMessagesFollowTheLink(t *testing.T) {
 	}
 }
 
+func TestCrontabThatIsMountedByItselfAndReplacedIsStale(t *testing.T) {
+	t.Parallel()
+	suite.NeedCI(t)
+	suite.Need(t, "mount-namespace", exec.CommandContext(t.Context(), "unshare", "--mount", "true").Run())
+	const warning = "its mount still has the old file"
+	for name, replace := range map[string]func(file string) error{
+		"deleted":             os.Remove,
+		"renamed to a backup": func(file string) error { return os.Rename(file, file+"~") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			onHost, mounted := writeFile(t, "crontab", "@every 1s echo one\n", 0o600), writeFile(t, "my crontab", "", 0o600)
+			url := deployEmbedded(t).url("a")
+			p := prepare(t, "cron", "--id", "shop", "--file", mounted, "--cluster", url)
+			p.under("unshare", "--mount", "sh", "-c", `mount --bind "$0" "$1" && shift && exec "$@"`, onHost, mounted).start()
+			p.stderr.next("the crontab has a job")
+
+			// Neither an edit in place nor a new name for the directory makes the mount stale.
+			moved := filepath.Join(t.TempDir(), "moved")
+			must(t, os.Rename(filepath.Dir(onHost), moved))
+			onHost = filepath.Join(moved, "crontab")
+			must(t, os.WriteFile(onHost, []byte("@every 1s echo two\n"), 0))
+			p.stderr.next("the crontab was reloaded")
+			if p.stderr.count(warning) > 0 {
+				t.Errorf("a false alarm:\n%s", p.stderr.all())
+			}
+
+			must(t, replace(onHost))
+			p.stderr.next(warning)
+			awaitOutput(t, []string{"status", "--strict", "--cluster", url}, 0, "stale crontab", "mount the directory")
+			p.signal(syscall.SIGUSR2)
+			p.stderr.next(warning)
+			p.stderr.next("job output", "line=two")
+			if p.stderr.count("the crontab was reloaded") != 1 {
+				t.Errorf("the old file counts as reloaded:\n%s", p.stderr.all())
+			}
+		})
+	}
+}
+
 func TestFlagsAfterTheCommandAreItsOwn(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{

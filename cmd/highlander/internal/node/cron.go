@@ -148,7 +148,7 @@ func (n *cronNode) serve(ctx context.Context) error {
 
 	var reloader *crontab.Reloader
 	if tab := n.cfg.Crontab; tab != nil {
-		reloader = crontab.NewReloader(tab, n.cfg.Content, n.log, n.update, n.reportReload)
+		reloader = crontab.NewReloader(tab, n.cfg.Content, n.log, n.update, n.reportReload, func(stale bool) { n.set.SetStale(stale) })
 	}
 	n.set = jobset.New(cluster, jobset.Config{
 		Name:    name,
