@@ -13,6 +13,7 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/cli/help"
+	"highlander/cmd/highlander/internal/daemonclient"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/internal/hooks"
@@ -118,7 +119,7 @@ func (f *runFlags) run(cmd *cobra.Command, args []string) error {
 		// "docker compose up -d" does in a rolling deploy.
 		keepsID := cmd.Name() == "serve" || f.Restart == node.RestartAlways || f.HoldWhenDone
 		if keepsID {
-			warnOfDaemonClient(cfg.Log, args)
+			daemonclient.WarnOfWorker(cfg.Log, args)
 		}
 		return node.Run(cmd.Context(), cfg, f.RunConfig)
 	})

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/cmd/highlander/internal/daemonclient"
 	"highlander/cron"
 	"highlander/internal/base/safeerr"
 	"highlander/internal/crontab/cronline"
@@ -197,6 +198,9 @@ func (b *jobBuilder) build(entry cron.Entry) (Job, error) {
 			return Job{}, err
 		}
 		b.warn(entry, "highlander cron would not start here: "+err.Error())
+	}
+	if daemonclient.OutlivesStop(job.Command.Args) {
+		b.warn(entry, daemonclient.JobWarning)
 	}
 	return job, nil
 }

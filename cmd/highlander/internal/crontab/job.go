@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"highlander/cmd/highlander/internal/daemonclient"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cron"
 	"highlander/internal/base/safeerr"
@@ -81,6 +82,9 @@ func (j *Job) setUser(entry cron.Entry) error {
 func ScheduleWarnings(job Job) (warnings []string) {
 	if hasEnded(job) {
 		warnings = append(warnings, endedWarning)
+	}
+	if daemonclient.OutlivesStop(job.Command.Args) {
+		warnings = append(warnings, daemonclient.JobWarning)
 	}
 	if !job.ZoneGiven && dependsOnZone(job) {
 		warnings = append(warnings, defaultZoneWarnings()...)

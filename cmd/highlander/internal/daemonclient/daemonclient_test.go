@@ -1,4 +1,4 @@
-package main
+package daemonclient
 
 import (
 	"log/slog"
@@ -33,11 +33,38 @@ func TestCommandThatStartsAUnitOrContainerGetsAWarning(t *testing.T) {
 		"sudo -u":                              "",
 	} {
 		var output strings.Builder
-		warnOfDaemonClient(slog.New(slog.NewTextHandler(&output, nil)), strings.Fields(command))
+		WarnOfWorker(slog.New(slog.NewTextHandler(&output, nil)), strings.Fields(command))
 
 		_, got, _ := strings.Cut(strings.TrimSpace(output.String()), " program=")
 		if got != program || strings.Contains(output.String(), "secret") {
 			t.Errorf("%s: the log is %q, want a warning for %q", command, output.String(), program)
+		}
+	}
+}
+
+func TestJobThatRunsInAContainerGetsAWarningUnlessItHasARemedy(t *testing.T) {
+	for line, want := range map[string]bool{
+		"docker exec app ./report":                                       true,
+		"cd /srv&&/usr/bin/docker compose run --rm app report >log 2>&1": true,
+		"docker exec db pg_dump shop | gzip >dump":                       true,
+		"timeout -k 5 1h docker exec app report":                         true,
+		"nice -n 10 flock -n /run/lock/report podman run app":            true,
+		"if true; then docker exec app report; fi":                       true,
+		"docker exec app report --init --timeout 5":                      true,
+		"docker run --init app a; docker run app b":                      true,
+		"docker exec app report && timeout 5 curl example.com":           true,
+
+		"docker run --rm --init app report":                    false,
+		"docker exec app /usr/bin/timeout 1h report":           false,
+		"docker exec app sh -c 'cd /srv && timeout 1h report'": false,
+		"docker system prune -f":                               false,
+		"docker compose up -d":                                 false,
+		"systemctl restart nginx":                              false,
+		`echo "done; docker run app"`:                          false,
+		"":                                                     false,
+	} {
+		if got := OutlivesStop([]string{"/bin/sh", "-c", line}); got != want {
+			t.Errorf("%s: got %v, want %v", line, got, want)
 		}
 	}
 }
