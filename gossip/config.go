@@ -114,13 +114,12 @@ type Config struct {
 
 	// State is the path of a folder in which this node keeps the history and the checkpoints of all
 	// ids, so that they survive a restart of all nodes. The folder is created if it is missing, and
-	// the path may begin with "~/". Each node needs its own folder. If State is empty, the node
-	// keeps that data only in memory.
+	// the path may begin with "~/". If State is empty, the node keeps that data only in memory.
 	//
 	// [Join] fails if the folder has a damaged file, belongs to a cluster with another Label, or is
-	// in use by another node. With Ports, a folder that is in use causes only a warning, and the
-	// node runs without a folder. Saving a checkpoint on this node fails if the checkpoint cannot
-	// be written to the folder.
+	// in use by another node. With Ports or StateOptional, the node starts although the folder is in
+	// use, and takes the folder over when the other node ends. Saving a checkpoint on this node fails
+	// if the checkpoint cannot be written to the folder.
 	State string
 
 	// StateOptional makes problems with the State folder warnings in the log instead of errors. The

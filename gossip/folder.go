@@ -23,8 +23,9 @@ const lastWriteTimeout = 5 * time.Second
 // stateFolder carries out the writes of the coordinator.Node, in a goroutine of its own, so that a
 // slow disk delays no lease. A nil stateFolder is that of a node without one.
 type stateFolder struct {
-	dir      *statedir.Dir
+	dir      *statedir.Dir    // nil until the takeover has succeeded; only for the goroutine after start
 	content  statedir.Content // until start
+	takeover *folderTakeover  // nil unless another process had locked the folder at the start
 	optional bool
 	log      *slog.Logger
 	warning  *sharedText // highlander.MemberWarnings.Folder
@@ -51,24 +52,42 @@ func openStateFolder(cfg Config, log *slog.Logger, warning *sharedText) (*stateF
 			return nil, fmt.Errorf("gossip: %w", err)
 		}
 	}
+
+	f := &stateFolder{optional: cfg.StateOptional, log: log, warning: warning}
 	dir, content, err := statedir.Open(path, cfg.Label, cfg.StateOptional)
-	// With shared ports, a program may run twice on a host, as when a migration waits for another.
-	isSecond := cfg.sharesPorts() && statedir.IsInUse(err)
-	if err != nil && (cfg.StateOptional || isSecond) {
-		log.Warn("this node runs without its state folder, and keeps its records only in memory", "error", err)
-		warning.set("cannot use " + err.Error())
+	locked, isLocked := errors.AsType[*statedir.Locked](err)
+	switch {
+	case err == nil:
+		log.Info("read the state folder", "folder", cfg.State, "records", len(content.Records))
+		f.use(dir, content.SetAside)
+		f.content = content
+	case isLocked && (cfg.StateOptional || cfg.sharesPorts()):
+		log.Info("another process uses the state folder; this node takes it over when that process ends", "folder", cfg.State)
+		f.takeover = &folderTakeover{locked: locked}
+	case cfg.StateOptional:
+		f.warnUnusable(err)
 		return nil, nil
-	} else if err != nil {
+	default:
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
-
-	for _, path := range content.SetAside {
-		log.Warn("a damaged file of the state folder was set aside; its record is lost unless another node has it", "file", path)
-	}
-	log.Info("read the state folder", "folder", cfg.State, "records", len(content.Records))
-	f := &stateFolder{dir: dir, content: content, optional: cfg.StateOptional, log: log, warning: warning, damaged: dir.Damaged()}
-	f.updateWarning(nil)
 	return f, nil
+}
+
+// use makes dir the folder to write to. setAside are the damaged files that were found when it was opened.
+func (f *stateFolder) use(dir *statedir.Dir, setAside []string) {
+	for _, path := range setAside {
+		f.log.Warn("a damaged file of the state folder was set aside; its record is lost unless another node has it", "file", path)
+	}
+	f.dir, f.damaged = dir, dir.Damaged()
+	f.updateWarning(nil)
+}
+
+// warnUnusable sets the warning for a folder that cannot be opened, and logs it if it is new.
+func (f *stateFolder) warnUnusable(err error) {
+	if text := "cannot use " + err.Error(); text != f.warning.get() {
+		f.log.Warn("this node runs without its state folder, and keeps its records only in memory", "error", err)
+		f.warning.set(text)
+	}
 }
 
 // updateWarning sets the warning, given the error of the last write.
@@ -97,7 +116,7 @@ func isDeleted(path string) bool {
 
 // describe adds the folder to what other nodes learn of this one.
 func (f *stateFolder) describe(self coordinator.Peer) coordinator.Peer {
-	if f == nil {
+	if f == nil || f.dir == nil {
 		return self
 	}
 	const maxPath = 100 // it has to fit into a greeting
@@ -110,7 +129,7 @@ func (f *stateFolder) describe(self coordinator.Peer) coordinator.Peer {
 
 // restore gives a new node the content of the folder.
 func (f *stateFolder) restore(node *coordinator.Node) {
-	if f != nil {
+	if f != nil && f.dir != nil {
 		node.Restore(f.content.Node, f.content.Records, f.optional)
 		f.content = statedir.Content{}
 	}
@@ -125,6 +144,9 @@ func (f *stateFolder) start(a *agent) {
 	f.writes, f.abort, f.stopped = make(chan coordinator.Write, 2), abort, make(chan struct{})
 	go func() {
 		defer close(f.stopped)
+		if f.dir == nil && !f.takeOver(a) {
+			return
+		}
 		defer f.dir.Close()
 		for w := range f.writes {
 			result := f.write(ctx, w)
@@ -169,10 +191,13 @@ func (f *stateFolder) write(ctx context.Context, w coordinator.Write) coordinato
 
 // finish hands over the last write of a node that ends.
 func (f *stateFolder) finish(node *coordinator.Node) {
-	if f != nil {
-		f.writes <- node.LastWrite()
-		close(f.writes)
+	if f == nil {
+		return
 	}
+	if node.HasFolder() {
+		f.writes <- node.LastWrite()
+	}
+	close(f.writes)
 }
 
 // close unlocks the folder. After start it must follow finish, and waits for the last write. Nothing
@@ -182,7 +207,9 @@ func (f *stateFolder) close() {
 		return
 	}
 	if f.stopped == nil {
-		f.dir.Close()
+		if f.dir != nil {
+			f.dir.Close()
+		}
 		return
 	}
 

@@ -176,6 +176,9 @@ func (l *clusterLease) request(ctx context.Context, start func() (seq uint64)) (
 		if errors.Is(r.Err, highlander.ErrLeaseLost) && errors.Is(l.Err(), highlander.ErrConflict) {
 			return nil, highlander.ErrConflict
 		}
+		if r.Unwritten != nil {
+			return nil, l.agent.c.folder.awaitSave(ctx, *r.Unwritten)
+		}
 		return r.Data, r.Err
 	case <-l.agent.stopped:
 		return nil, fmt.Errorf("%w: %w", highlander.ErrLeaseLost, highlander.ErrClosed)

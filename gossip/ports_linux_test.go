@@ -271,13 +271,6 @@ func TestFolderIsKeptWhenItsURLGetsPorts(t *testing.T) {
 	loadsFrom(t, acquire(t, a.start(), "id"), "id")
 }
 
-func TestSecondProcessOfAProgramRunsWithoutItsFolder(t *testing.T) {
-	t.Parallel()
-	a := newFolderWorld(t).hosts(0, "a")[0]
-	a.cfg.State = t.TempDir()
-	awaitWarning(t, a.start(), a.join(), "a running process uses it")
-}
-
 func TestQuorumStartsDespiteAStrangerOnTheThirdHost(t *testing.T) {
 	t.Parallel()
 	suite.NeedCI(t) // the nodes wait for the third host

@@ -69,6 +69,7 @@ func TestNodeWithoutItsFolderIsReported(t *testing.T) {
 	t.Parallel()
 	w, dir := newFolderWorld(t), t.TempDir()
 	w.config.StateOptional = true
-	first := w.joinWith(dir, "a")
+	w.joinWith(dir, "stranger")
+	first := w.joinWith(t.TempDir(), "a")
 	awaitWarning(t, first, w.joinWith(dir, "b", first), dir+": a running process uses it")
 }

@@ -47,9 +47,21 @@ func (d *disk) open(p *process) {
 	if d == nil {
 		return
 	}
+	d.restore(p)
+	p.node.members.self.Folder = d.ids
+}
+
+// passTo gives the folder to a running process that has none.
+func (d *disk) passTo(p *process) {
+	p.input(func() {
+		d.restore(p)
+		p.node.AnnounceFolder(d.ids, "")
+	})
+}
+
+func (d *disk) restore(p *process) {
 	d.settle(p.w)
 	d.ids = d.ids.With("folder-" + p.name)
-	p.node.members.self.Folder = d.ids
 	var records []Record
 	for _, id := range slices.Sorted(maps.Keys(d.records)) {
 		records = append(records, d.records[id])

@@ -110,6 +110,7 @@ type waitingSave interface {
 // the write to this node's disk remains.
 type holderCopy struct {
 	requests          *leaseRequests
+	recordID          string
 	claim, seq, token uint64
 }
 
@@ -134,6 +135,19 @@ func (followerCopy) deadline(now time.Duration) time.Duration { return now + Slo
 // newFolder returns the folder for a table whose current records are all on disk.
 func newFolder(t *table, state NodeState, optional bool) *folder {
 	return &folder{table: t, optional: optional, unwritten: t.trackUnwritten(), state: state, dueAt: never}
+}
+
+// catchUp schedules a write of each record of the table that differs from the stored records.
+func (f *folder) catchUp(stored []Record) {
+	isStored := map[string]bool{}
+	for _, r := range stored {
+		isStored[r.ID] = f.table.get(r.ID).equal(r)
+	}
+	for _, id := range slices.Sorted(maps.Keys(f.table.rows)) {
+		if !isStored[id] {
+			f.unwritten.add(id)
+		}
+	}
 }
 
 // await registers a save as waiting until the record with the given id is written. It returns false, and

@@ -15,6 +15,9 @@ type sharedPorts struct {
 	machines []*machine
 	unitOf   map[*process]*unit
 
+	migrates  func(*host)                  // migrate, unless the run uses the last port for something else
+	onRestart func(*unit) (isRunning bool) // called before a unit starts; may be nil
+
 	afterAll  int // loads of a save from before the last power failure of all machines
 	shortened int // those of them for which a machine was still off
 }
@@ -27,12 +30,17 @@ type machine struct {
 
 func (m *machine) migration() *unit { return m.units[len(m.units)-1] }
 
+func (m *machine) freePort() *host {
+	return m.ports[slices.IndexFunc(m.ports, func(h *host) bool { return h.process == nil })]
+}
+
 // unit is a program of a machine, across its restarts.
 type unit struct {
 	machine     *machine
 	isMigration bool
 	disk        *disk    // nil if it has no state folder
-	process     *process // the newest, or nil
+	process     *process // the newest that has had the folder, or nil
+	successor   *process // a process that waits for the folder, or nil
 }
 
 func (u *unit) isRunning() bool { return u.process != nil && u.process.alive }
@@ -43,6 +51,7 @@ func newSharedPorts(seed uint64) *sharedPorts {
 	r := newRun(profile{quorum: true, ports: unitsPerMachine}, seed)
 	s := &sharedPorts{features: withFeatures(r, seed), unitOf: map[*process]*unit{}}
 	s.hostNames, s.hasFolders, s.keepAlive, s.onReady = true, true, 3*sec, s.handleReady
+	s.migrates = s.migrate
 	for ports := range slices.Chunk(s.hosts, unitsPerMachine) {
 		m := &machine{ports: ports}
 		s.machines = append(s.machines, m)
@@ -59,7 +68,7 @@ func newSharedPorts(seed uint64) *sharedPorts {
 
 	s.after(5*sec, func() {
 		s.every(3*sec, s.restartUnit)
-		s.every(4*sec, s.migrate)
+		s.every(4*sec, s.migrates)
 		if seed%5 == 0 { // with more faults, two machines are rarely up for long enough to load without the third
 			s.after(s.fault(5*sec), func() { s.powerOffAll(s.hosts[s.faults.IntN(len(s.hosts))]) })
 			return
@@ -74,7 +83,7 @@ func newSharedPorts(seed uint64) *sharedPorts {
 
 func (s *sharedPorts) startUnit(u *unit) {
 	m := u.machine
-	if u.isRunning() || s.now < m.offUntil {
+	if u.isRunning() || s.now < m.offUntil || s.onRestart != nil && s.onRestart(u) {
 		return
 	}
 	for _, port := range m.ports {
@@ -84,7 +93,7 @@ func (s *sharedPorts) startUnit(u *unit) {
 		u.process, s.unitOf[p] = p, u
 		u.disk.open(p)
 	}
-	s.boot(m.ports[slices.IndexFunc(m.ports, func(h *host) bool { return h.process == nil })])
+	s.boot(m.freePort())
 }
 
 func (s *sharedPorts) restart(u *unit, after time.Duration) {
@@ -105,7 +114,7 @@ func (s *sharedPorts) end(p *process, clean bool) {
 				e.send(send.Message)
 			}
 		}
-		if d := s.unitOf[p].disk; d != nil {
+		if d := s.unitOf[p].disk; d != nil && p.node.HasFolder() {
 			d.pending = nil
 			d.apply(p.node.LastWrite())
 		}
@@ -161,6 +170,7 @@ func (s *sharedPorts) powerOff(m *machine, longest time.Duration) {
 	}
 	for _, u := range m.units {
 		s.end(u.process, false)
+		s.end(u.successor, false)
 		s.restart(u, m.offUntil-s.now+s.fault(2*sec))
 	}
 }

@@ -129,6 +129,10 @@ type Message struct {
 	// The coordinator sends Contacts periodically, and in each message that sets Group.
 	Contacts *Contacts
 	Ended    []string // from the coordinator: the nodes whose processes are proved to have ended
+
+	// Added in release 0.9. HasNewFolder asks the coordinator to pass Peers on to its followers, because the sender
+	// has taken over a state folder. Under an older coordinator, they learn of it in the answer to their next Hello.
+	HasNewFolder bool
 }
 
 // Contacts says when the sender last heard from other nodes. With a quorum, a node that is cut off keeps its

@@ -154,3 +154,11 @@ func (n *Node) sendToFollowers(m Message) {
 		}
 	}
 }
+
+// announce sends a message to the followers of this node, and to its coordinator.
+func (n *Node) announce(m Message) {
+	n.sendToFollowers(m)
+	if n.upstream.isOpen() {
+		n.send(n.upstream.stream, m)
+	}
+}

@@ -131,7 +131,7 @@ func (n *Node) receiveReply(reply Reply) {
 
 	requests := n.requests.of(r.Claim)
 	if r.Save {
-		n.awaitWrite(record.ID, holderCopy{requests: requests, claim: r.Claim, seq: r.Seq, token: checkpoint.Token})
+		n.awaitWrite(record.ID, holderCopy{requests: requests, recordID: record.ID, claim: r.Claim, seq: r.Seq, token: checkpoint.Token})
 		return
 	}
 	requests.completeLoad(r, checkpoint.Data)

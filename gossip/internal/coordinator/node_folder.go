@@ -2,17 +2,16 @@ package coordinator
 
 // This file routes the writes to the state folder, and the saves that wait for them.
 
-// Restore loads the content of a state folder into a new node. From then on, the node keeps the folder up to
-// date through Ready.Write. If optional is true, a save succeeds even if writing it to the folder fails.
+// Restore merges the content of a state folder into a node that has no folder yet. From then on, the node keeps the
+// folder up to date through Ready.Write. If optional is true, a save succeeds even if writing it to the folder fails.
 func (n *Node) Restore(state NodeState, records []Record, optional bool) {
-	for _, r := range records {
-		n.table.merge(r, 0)
-	}
-	if state.Synced.Checkpoints != len(n.table.checkpoints) {
+	n.receiveRecords(0, records)
+	if state.Synced.Checkpoints != countCheckpoints(records) {
 		state.Synced = SyncMark{}
 	}
 	n.members.self.follower.noteSynced(state.Synced)
 	n.folder = newFolder(n.table, state, optional)
+	n.folder.catchUp(records)
 
 	stoppedAt := state.stoppedAt(records)
 	// Tokens are derived from the cluster time. Advance that time past the previous run, so that tokens keep
@@ -27,6 +26,23 @@ func (n *Node) Restore(state NodeState, records []Record, optional bool) {
 		n.members.self.follower.noteStoppedLast(state.Clock)
 	}
 }
+
+// AnnounceFolder tells the other nodes of a state folder that this node has restored while it was running, because
+// another process had locked the folder at first (rule Inherited folder). They must list the folder, and wait for it
+// after a restart of all nodes.
+func (n *Node) AnnounceFolder(ids FolderIDs, path string) {
+	// A restarted cluster stops waiting for a folder when it learns that a node has it. So the content goes first.
+	if n.upstream.acceptsRecords() && !n.resumption.done {
+		n.uploadCheckpoints(n.upstream.stream)
+	}
+
+	self := n.members.self
+	self.Folder, self.FolderPath = ids, path
+	n.announce(Message{Peers: []Peer{self.Peer}, HasNewFolder: true})
+}
+
+// HasFolder reports whether Restore has been called.
+func (n *Node) HasFolder() bool { return n.folder != nil }
 
 // awaitWrite calls continueSave once the record with the given id is on disk. A node without a state folder
 // calls continueSave immediately.
@@ -54,7 +70,11 @@ func (n *Node) continueSave(save waitingSave, err error) {
 		// Report a result only if the lease still has the same token. During the write, the lease may have
 		// ended, or may have received a new token and submitted the save again.
 		if n.claims.get(save.claim).Token == save.token && save.requests.remove(save.seq) {
-			n.ready.Results = append(n.ready.Results, Result{Seq: save.seq, Err: err})
+			result := Result{Seq: save.seq, Err: err}
+			if n.folder == nil {
+				result.Unwritten = &Version{RecordID: save.recordID, Token: save.token, Seq: save.seq}
+			}
+			n.ready.Results = append(n.ready.Results, result)
 		}
 	}
 }

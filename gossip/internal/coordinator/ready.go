@@ -63,6 +63,8 @@ type Result struct {
 	Seq  uint64
 	Data []byte // the loaded checkpoint, which must not be modified
 	Err  error
+
+	Unwritten *Version // set after a successful Save on a node that has no state folder
 }
 
 // outbox collects the messages for the next Ready.

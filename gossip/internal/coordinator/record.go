@@ -72,6 +72,26 @@ func (c Checkpoint) compare(other Checkpoint) int {
 	return cmp.Or(cmp.Compare(c.Token, other.Token), cmp.Compare(c.Seq, other.Seq))
 }
 
+// Version identifies a save.
+type Version struct {
+	RecordID   string
+	Token, Seq uint64 // as in Checkpoint
+}
+
+// Includes reports whether the record contains the given save, or a later save.
+func (r Record) Includes(v Version) bool {
+	return r.ID == v.RecordID && r.Checkpoint.compare(Checkpoint{Token: v.Token, Seq: v.Seq}) >= 0
+}
+
+func countCheckpoints(records []Record) (count int) {
+	for _, r := range records {
+		if r.Checkpoint.Token != 0 {
+			count++
+		}
+	}
+	return count
+}
+
 func (l LastLease) compare(other LastLease) int {
 	return cmp.Or(cmp.Compare(l.Stamp, other.Stamp), strings.Compare(l.Node, other.Node))
 }

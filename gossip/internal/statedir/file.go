@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"highlander/gossip/internal/coordinator"
+	"highlander/internal/connect/smallfile"
 )
 
 // format is the version of the files. Adding a field needs no new format; a change that an older
@@ -65,6 +66,19 @@ func decode(data []byte) (c content, err error) {
 		return c, errDamaged
 	}
 	return c, nil
+}
+
+// peek returns the content of a file, which is zero if the file cannot be read.
+func peek(path string) content {
+	data, err := smallfile.ReadRaw(path, maxFileSize)
+	if err != nil {
+		return content{}
+	}
+	c, err := decode(data)
+	if err != nil {
+		return content{}
+	}
+	return c
 }
 
 // fileName returns the name of a record's file. It begins like the id, for the operator, and is

@@ -41,8 +41,6 @@ const (
 	parallelWrites = 16
 )
 
-var errLocked = errors.New("a running process uses it; give each node a folder of its own")
-
 // Dir is a state folder that this process has locked. Its methods must not be called concurrently.
 type Dir struct {
 	path     string
@@ -63,10 +61,23 @@ type Content struct {
 
 // Open locks and reads the folder of a node of the cluster with the given label, or creates it. A
 // damaged file is an error, unless the folder is optional: then it is renamed. A folder that is
-// refused keeps its content.
+// refused keeps its content. If another process has locked the folder, the error wraps a *Locked.
 func Open(path, cluster string, optional bool) (*Dir, Content, error) {
 	d := &Dir{path: path, cluster: cluster, optional: optional}
-	c, err := d.open()
+	absolute, err := filepath.Abs(path) // the program may change its directory
+	if err == nil {
+		d.path = absolute
+		err = makeDir(filepath.Join(d.path, recordsName))
+	}
+	if err != nil {
+		return nil, Content{}, d.wrap(err)
+	}
+	return d.open()
+}
+
+// open locks and reads a folder that exists.
+func (d *Dir) open() (*Dir, Content, error) {
+	c, err := d.lockAndRead()
 	if err != nil {
 		d.Close()
 		return nil, Content{}, d.wrap(err)
@@ -74,18 +85,10 @@ func Open(path, cluster string, optional bool) (*Dir, Content, error) {
 	return d, c, nil
 }
 
-func (d *Dir) open() (c Content, err error) {
-	absolute, err := filepath.Abs(d.path) // the program may change its directory
-	if err != nil {
-		return c, err
-	}
-	d.path = absolute
-	if err := makeDir(filepath.Join(d.path, recordsName)); err != nil {
-		return c, err
-	}
+func (d *Dir) lockAndRead() (c Content, err error) {
 	d.lock, err = filelock.Try(filepath.Join(d.path, lockName), os.O_CREATE, 0)
 	if errors.Is(err, filelock.ErrLocked) {
-		return c, errLocked
+		return c, &Locked{path: d.path, cluster: d.cluster, optional: d.optional}
 	}
 	if err != nil {
 		return c, err
@@ -226,12 +229,8 @@ func (d *Dir) writeRecord(r coordinator.Record) error {
 
 // hasCheckpoint reports whether the file of a record has a checkpoint with the given data.
 func hasCheckpoint(path string, checkpoint []byte) bool {
-	data, err := smallfile.ReadRaw(path, maxFileSize)
-	if err != nil {
-		return false
-	}
-	file, err := decode(data)
-	return err == nil && file.Record != nil && bytes.Equal(file.Record.Checkpoint.Data, checkpoint)
+	r := peek(path).Record
+	return r != nil && bytes.Equal(r.Checkpoint.Data, checkpoint)
 }
 
 func (d *Dir) writeNode(state coordinator.NodeState) error {

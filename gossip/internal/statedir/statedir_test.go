@@ -206,12 +206,53 @@ func TestFolderInUseIsRefused(t *testing.T) {
 	path := copyOfSample(t)
 	d, _ := open(t, path)
 	for range 2 { // a refusal must not unlock it
-		if _, _, err := Open(path, "shop", true); !errors.Is(err, errLocked) {
+		if _, _, err := Open(path, "shop", true); !errors.As(err, new(*Locked)) {
 			t.Errorf("Open returns %v", err)
 		}
 	}
 	d.Close()
 	hasSample(t, path)
+}
+
+// openLocked opens a folder twice, and returns the first Dir and the result of the second attempt.
+func openLocked(t *testing.T, path string) (*Dir, *Locked) {
+	d, _ := open(t, path)
+	_, _, err := Open(path, "shop", false)
+	locked, ok := errors.AsType[*Locked](err)
+	if !ok {
+		t.Fatalf("Open returns %v", err)
+	}
+	return d, locked
+}
+
+func TestLockedFolderShowsTheSavesOfItsOwner(t *testing.T) {
+	d, locked := openLocked(t, t.TempDir())
+	d.Write(t.Context(), coordinator.Write{Records: []coordinator.Record{{ID: "id", Checkpoint: coordinator.Checkpoint{Token: 5, Seq: 5}}}})
+	for v, want := range map[coordinator.Version]bool{
+		{RecordID: "id", Token: 5, Seq: 5}:    true,
+		{RecordID: "id", Token: 4, Seq: 6}:    true,
+		{RecordID: "id", Token: 5, Seq: 6}:    false,
+		{RecordID: "id", Token: 6, Seq: 1}:    false,
+		{RecordID: "other", Token: 1, Seq: 1}: false,
+	} {
+		if got := locked.Includes(v); got != want {
+			t.Errorf("Includes(%+v) is %t", v, got)
+		}
+	}
+}
+
+// If it did, a deploy could not put its link back.
+func TestLockedFolderIsNotCreatedWhileItsPathIsMissing(t *testing.T) {
+	current := filepath.Join(t.TempDir(), "current")
+	d, locked := openLocked(t, filepath.Join(current, "state"))
+	d.Close()
+	suite.Must(t, os.RemoveAll(current))
+	if _, _, err := locked.Open(); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("Open returns %v", err)
+	}
+	if _, err := os.Lstat(current); err == nil {
+		t.Error("the directory was created")
+	}
 }
 
 func TestDamagedFilesAreSetAside(t *testing.T) {

@@ -48,6 +48,3 @@ func moveState(from, to string) error {
 	}
 	return errors.Join(syncDir(to), syncDir(from))
 }
-
-// IsInUse reports whether Open has failed because another process has the folder.
-func IsInUse(err error) bool { return errors.Is(err, errLocked) }

@@ -29,6 +29,12 @@ var corrections = map[*release][]correction{
 		{"TestIneligibleNodeKeepsTheErrorOfANodeThatBacksOff", "An ineligible node takes no lease"},
 		{"TestStatusGivesTheErrorOfTheCheckWhenNoNodeIsEligible", "An ineligible node takes no lease"},
 		{"store/TestReportTellsARefusingServerFromDeadNodes", "slow, full, locked or unreachable"},
+		{"gossip/TestNodeWithoutItsFolderIsReported", "takes the folder over"},
+		{"gossip/TestSecondProcessOfAProgramRunsWithoutItsFolder", "takes the folder over"},
+	},
+	v08: {
+		{"gossip/TestNodeWithoutItsFolderIsReported", "takes the folder over"},
+		{"gossip/TestSecondProcessOfAProgramRunsWithoutItsFolder", "takes the folder over"},
 	},
 }
 

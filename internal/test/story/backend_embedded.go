@@ -104,7 +104,11 @@ func (e *embedded) join(ctx context.Context, name string) (node, func()) {
 
 func (e *embedded) joinOn(ctx context.Context, machine int, name string) (_ node, crash func()) {
 	port := e.network.Listen(firstPort(machine))
-	folder, leaveFolder := e.folders.take(owner{machine, name})
+	usersPerFolder := 2 // in a deploy with Surge, the new process waits for the folder of the old one
+	if e.config.NoPorts {
+		usersPerFolder = 1
+	}
+	folder, leaveFolder := e.folders.take(owner{machine, name}, usersPerFolder)
 	n := &embeddedNode{machine: machine, isIdle: name == idleName}
 	var ended sync.Once
 	n.end = func(since time.Duration) {

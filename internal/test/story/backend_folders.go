@@ -1,27 +1,37 @@
 package story
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
 )
 
-// folders are the state folders of an embedded cluster.
+// folders are the state folders of an embedded cluster. Each process reaches its folder through a symbolic link of
+// its own, because a process that is killed runs on for a moment, and must leave no trace.
 type folders struct {
 	t    *testing.T
 	root string
 
-	mu     sync.Mutex
-	count  int
-	unused map[owner][]string
+	mu    sync.Mutex
+	count int
+	of    map[owner][]*folder
 }
 
-// owner says which processes use the same folders, one after the other.
+// owner says which processes use the same folders.
 type owner struct {
 	machine int
 	name    string
+}
+
+// folder is a state folder, with the links of its running processes. The first process has the lock.
+type folder struct {
+	path  string
+	links []string
 }
 
 func newFolders(t *testing.T) *folders {
@@ -30,34 +40,42 @@ func newFolders(t *testing.T) *folders {
 		root = t.TempDir()
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(root) })
-	return &folders{t: t, root: root, unused: map[owner][]string{}}
+	return &folders{t: t, root: root, of: map[owner][]*folder{}}
 }
 
-// take returns the folder that the owner has left last, or a new one. What is written there after
-// leave is lost, because a process that is killed runs on for a moment, and must leave no trace.
-func (f *folders) take(o owner) (path string, leave func()) {
+// take returns the owner's first folder that has fewer than maxUsers processes, or a new one. With more than two,
+// the order in which they get the lock would be unknown. What is written to the path after leave is lost.
+func (f *folders) take(o owner, maxUsers int) (path string, leave func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	path = f.newPath()
-	if unused := f.unused[o]; len(unused) > 0 {
-		path, f.unused[o] = last(unused), unused[:len(unused)-1]
+	i := slices.IndexFunc(f.of[o], func(d *folder) bool { return len(d.links) < maxUsers })
+	if i < 0 {
+		i, f.of[o] = len(f.of[o]), append(f.of[o], &folder{path: f.newPath()})
 	}
-	return path, func() { f.keep(o, path) }
+
+	d, link := f.of[o][i], f.newPath()
+	d.links = append(d.links, link)
+	f.check(errors.Join(os.MkdirAll(d.path, 0o700), os.Symlink(d.path, link)))
+	return link, func() { f.leave(d, link) }
 }
 
-// keep moves a folder out of reach of its process, and drops the lock of that process.
-func (f *folders) keep(o owner, path string) {
+// leave removes the link of a process, and drops its lock.
+func (f *folders) leave(d *folder, link string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	kept := f.newPath()
-	err := os.Rename(path, kept)
-	if err == nil {
-		err = os.Remove(filepath.Join(kept, "highlander.lock"))
+	f.check(os.Remove(link))
+	if link == d.links[0] {
+		if err := os.Remove(filepath.Join(d.path, "highlander.lock")); !errors.Is(err, fs.ErrNotExist) { // as with NoFolders
+			f.check(err)
+		}
 	}
-	if err != nil && !os.IsNotExist(err) { // a node with NoFolders has not created it
+	d.links = slices.DeleteFunc(d.links, func(other string) bool { return other == link })
+}
+
+func (f *folders) check(err error) {
+	if err != nil {
 		f.t.Error(err)
 	}
-	f.unused[o] = append(f.unused[o], kept)
 }
 
 func (f *folders) newPath() string {

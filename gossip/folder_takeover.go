@@ -1,0 +1,104 @@
+package gossip
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"highlander/gossip/internal/coordinator"
+	"highlander/gossip/internal/statedir"
+	"highlander/internal/base/retry"
+)
+
+const (
+	tryLockEvery    = 100 * time.Millisecond
+	maxReopenPause  = 10 * time.Second // after an error other than the lock, such as a damaged file
+	maxLookPause    = 20 * time.Millisecond
+)
+
+// folderTakeover is the state of a node that has started while another process had locked its folder. That is
+// normal in a deploy that starts the new process first, or when a migration waits for another on the same host.
+//
+// The lock's owner is usually a member of the cluster, and then writes all records to the folder. This node takes
+// the folder over as soon as the lock is free (rule Inherited folder). A second folder would be simpler, but after
+// a rollback, release 0.8 would read the outdated one.
+type folderTakeover struct {
+	locked *statedir.Locked
+
+	// isUnwritten is set while no member of this node's cluster, including this node, writes to the folder.
+	isUnwritten atomic.Bool
+}
+
+// takeOver waits for the lock, and then gives the folder to the node. It returns false if the cluster is closed
+// before it has the lock.
+func (f *stateFolder) takeOver(a *agent) bool {
+	dir, content, ok := f.awaitLock(a)
+	if !ok {
+		return false
+	}
+	f.log.Info("took over the state folder", "folder", a.c.cfg.State, "records", len(content.Records))
+	f.use(dir, content.SetAside)
+
+	owner := f.describe(coordinator.Peer{})
+	a.post(func() {
+		a.node.Restore(content.Node, content.Records, f.optional)
+		a.node.AnnounceFolder(owner.Folder, owner.FolderPath)
+		a.update(func(s *state) { s.self.Folder, s.self.FolderPath = owner.Folder, owner.FolderPath })
+	})
+	return true
+}
+
+func (f *stateFolder) awaitLock(a *agent) (_ *statedir.Dir, _ statedir.Content, ok bool) {
+	t, writtenAt := f.takeover, time.Now()
+	reopen := retry.Backoff{First: tryLockEvery, Max: maxReopenPause}
+	for pause := tryLockEvery; retry.Sleep(a.c.ctx, pause); {
+		dir, content, err := t.locked.Open()
+		if err == nil {
+			t.isUnwritten.Store(false)
+			return dir, content, true
+		}
+
+		if errors.As(err, new(*statedir.Locked)) {
+			pause = tryLockEvery
+			if s := a.state(); !s.running || hasFolder(s.members, t.locked.ID()) {
+				writtenAt = time.Now()
+			}
+		} else {
+			pause = reopen.Next()
+		}
+
+		// An owner that shuts down leaves the cluster before its last write.
+		isUnwritten := time.Since(writtenAt) > coordinator.SlowWrite
+		t.isUnwritten.Store(isUnwritten)
+		if isUnwritten {
+			f.warnUnusable(err)
+		} else {
+			f.warning.set("")
+		}
+	}
+	return nil, statedir.Content{}, false
+}
+
+func hasFolder(members []coordinator.Peer, id string) bool {
+	return slices.ContainsFunc(members, func(p coordinator.Peer) bool { return p.Folder.Has(id) })
+}
+
+// awaitSave is called for a save that was confirmed while this node had no folder. If the node is waiting for the
+// lock, awaitSave waits until the folder contains the save. Otherwise the save could be on no disk at all, between
+// the end of the lock's owner and the takeover. Like any other node's disk, the folder gets only
+// coordinator.SlowWrite (rule Bad disk).
+func (f *stateFolder) awaitSave(ctx context.Context, v coordinator.Version) error {
+	if f == nil || f.takeover.isUnwritten.Load() {
+		return nil
+	}
+	deadline := time.Now().Add(coordinator.SlowWrite)
+	look := retry.Backoff{First: time.Millisecond, Max: maxLookPause}
+	for !f.takeover.locked.Includes(v) && time.Now().Before(deadline) {
+		if !look.Sleep(ctx) {
+			return context.Cause(ctx)
+		}
+	}
+	return nil
+}
