@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	tryLockEvery    = 100 * time.Millisecond
-	maxReopenPause  = 10 * time.Second // after an error other than the lock, such as a damaged file
-	maxLookPause    = 20 * time.Millisecond
+	tryLockEvery   = 100 * time.Millisecond
+	maxReopenPause = 10 * time.Second // after an error other than the lock, such as a damaged file
+	maxLookPause   = 20 * time.Millisecond
 )
 
 // folderTakeover is the state of a node that has started while another process had locked its folder. That is
