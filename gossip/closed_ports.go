@@ -22,12 +22,14 @@ const (
 // closedPorts has the nodes whose ports this node cannot reach, although they try to join or are
 // members. All methods may be called concurrently.
 type closedPorts struct {
-	mu     sync.Mutex
-	byAddr map[string]closedPort
+	mu    sync.Mutex
+	ports map[nodePort]closedPort
 }
 
+// nodePort includes the name, because containers on different hosts may all have the same private address.
+type nodePort struct{ node, addr string }
+
 type closedPort struct {
-	node     string
 	triedAt  time.Time
 	repeated bool // a single failure may only mean that the node has just stopped
 }
@@ -35,28 +37,30 @@ type closedPort struct {
 func (c *closedPorts) add(p coordinator.Peer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.byAddr == nil {
-		c.byAddr = map[string]closedPort{}
+	if c.ports == nil {
+		c.ports = map[nodePort]closedPort{}
 	}
 	c.expire()
-	c.byAddr[p.Addr] = closedPort{node: p.Name, triedAt: time.Now(), repeated: c.byAddr[p.Addr].node == p.Name}
+	_, repeated := c.ports[nodePort{p.Name, p.Addr}]
+	c.ports[nodePort{p.Name, p.Addr}] = closedPort{triedAt: time.Now(), repeated: repeated}
 }
 
 func (c *closedPorts) remove(addr string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.byAddr, addr)
+	maps.DeleteFunc(c.ports, func(p nodePort, _ closedPort) bool { return p.addr == addr })
 }
 
 func (c *closedPorts) has(p coordinator.Peer) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.expire()
-	return c.byAddr[p.Addr].node == p.Name
+	_, ok := c.ports[nodePort{p.Name, p.Addr}]
+	return ok
 }
 
 func (c *closedPorts) expire() {
-	maps.DeleteFunc(c.byAddr, func(_ string, p closedPort) bool { return time.Since(p.triedAt) > closedPortMemory })
+	maps.DeleteFunc(c.ports, func(_ nodePort, p closedPort) bool { return time.Since(p.triedAt) > closedPortMemory })
 }
 
 // warning names the closed ports, or is empty.
@@ -67,14 +71,16 @@ func (c *closedPorts) warning() string {
 	c.expire()
 
 	var nodes []string
-	for _, addr := range slices.Sorted(maps.Keys(c.byAddr)) {
-		if p := c.byAddr[addr]; p.repeated {
-			nodes = append(nodes, nodename.Host(p.node)+" at "+addr)
+	for p, port := range c.ports {
+		if port.repeated {
+			nodes = append(nodes, nodename.Host(p.node)+" at "+p.addr)
 		}
 	}
 	if len(nodes) == 0 {
 		return ""
 	}
+	slices.Sort(nodes)
+	nodes = slices.Compact(nodes)
 	if len(nodes) > maxNamed {
 		nodes = append(nodes[:maxNamed], "others")
 	}
@@ -100,6 +106,7 @@ func (c *Cluster) probePorts() {
 		probes.Go(func() {
 			if conn, err := c.connect(dialTimeout, p.Addr); err == nil {
 				_ = conn.Close()
+				c.closedPorts.remove(p.Addr)
 			} else if !lacksDescriptors(err) {
 				c.closedPorts.add(p)
 			}

@@ -192,6 +192,27 @@ func TestNodeBehindAClosedPortDoesNotJoin(t *testing.T) {
 	awaitWarning(t, a, b, "")
 }
 
+// Behind Docker's published ports, the containers of all hosts have the same private address.
+func TestNodesThatAdvertiseTheSameAddressAreReported(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	hosts := w.hosts(2, "a", "b", "c")
+	a := hosts[0].start()
+
+	var joining sync.WaitGroup
+	t.Cleanup(joining.Wait)
+	for _, h := range hosts[1:] {
+		h.cfg.Advertise = a.Addr()
+		transport := h.listen()
+		joining.Go(func() {
+			if _, err := w.tryJoinAs(t.Context(), h.cfg, transport, h.cfg.Name, hosts[0].ip); err == nil {
+				t.Errorf("%s has joined", h.cfg.Name)
+			}
+		})
+	}
+	awaitWarning(t, a, a, "cannot reach b at "+a.Addr()+", c at "+a.Addr())
+}
+
 func TestSiblingTellsAFirewallFromAnEndedProcess(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -30,9 +30,6 @@ func (c *Cluster) connect(within time.Duration, addr string) (net.Conn, error) {
 	}
 	conn, err := c.transport.connect(within, addr)
 	c.agent.starvation.noteError(err)
-	if err == nil {
-		c.closedPorts.remove(addr)
-	}
 	return conn, err
 }
 
@@ -47,6 +44,7 @@ func (c *Cluster) greet(within time.Duration, addr string, g greeting) (greeting
 		return greeting{}, err
 	}
 	_ = s.Close()
+	c.closedPorts.remove(addr) // not after the connect: the wrong node may answer at a private address
 	return s.peer, nil
 }
 
@@ -79,6 +77,9 @@ func (c *Cluster) reach(to coordinator.Peer, purpose string, ck *check) (s *stre
 	conn, err := c.connect(directTimeout, to.Addr)
 	if err == nil {
 		s, err = handshake(conn, false)
+	}
+	if err == nil {
+		c.closedPorts.remove(to.Addr)
 	}
 	if err == nil || errors.Is(err, errEnded) || c.ctx.Err() != nil {
 		return s, err

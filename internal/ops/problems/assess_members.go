@@ -13,7 +13,7 @@ import (
 // one problem of each kind.
 func problemsOfMembers(members []highlander.Member) []Problem {
 	return slices.Concat(
-		problemOfWarnings(ClosedPort, members, func(w highlander.MemberWarnings) string { return w.Port }),
+		problemOfPorts(members),
 		problemOfWarnings(UnsafeQuorum, members, func(w highlander.MemberWarnings) string { return w.Quorum }),
 		problemOfHostCount(members),
 		problemOfWarnings(BadFolder, members, func(w highlander.MemberWarnings) string { return w.Folder }),
@@ -48,6 +48,15 @@ func problemOfWarnings(kind Kind, members []highlander.Member, textOf func(highl
 		texts = append(texts[:maxNamed], fmt.Sprintf("and %d more", more))
 	}
 	return []Problem{{Kind: kind, Severity: kind.severity(), Subject: hosts, Detail: strings.Join(texts, "; ")}}
+}
+
+// problemOfPorts returns the warning about closed ports. It adds the remedy, which is the same for all hosts.
+func problemOfPorts(members []highlander.Member) []Problem {
+	problems := problemOfWarnings(ClosedPort, members, func(w highlander.MemberWarnings) string { return w.Port })
+	for i := range problems {
+		problems[i].Detail += "; open the port for TCP and UDP, or set advertise=IP:PORT there"
+	}
+	return problems
 }
 
 // problemOfHostCount returns a warning if an embedded cluster has no more hosts than its quorum requires. The

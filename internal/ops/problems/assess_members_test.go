@@ -21,7 +21,7 @@ func TestWarningsOfMembersShareOneLineForEachKind(t *testing.T) {
 		got = append(got, string(p.Severity)+" "+p.String())
 	}
 	want := []string{
-		"warning c: closed port, cannot reach d",
+		"warning c: closed port, cannot reach d; open the port for TCP and UDP, or set advertise=IP:PORT there",
 		"warning a, b: unsafe quorum, too low",
 		"warning a, b: bad state folder, on a: cannot write /x; on b: cannot write /y",
 	}
