@@ -2,8 +2,9 @@
 #
 #   docker build --tag localhost/highlander:v0.9.0 --build-arg VERSION=v0.9.0 .
 #
-# It has the command and CA certificates, and no shell. See docs/guides/kubernetes.md.
-FROM --platform=$BUILDPLATFORM docker.io/library/golang:1.26 AS build
+# It has the command and CA certificates, and no shell. See docs/install.md.
+# Only BuildKit sets BUILDPLATFORM and TARGETARCH. Without it, the image is for the engine's platform.
+FROM --platform=${BUILDPLATFORM:-linux} docker.io/library/golang:1.26 AS build
 ARG TARGETARCH
 ARG VERSION
 WORKDIR /src
