@@ -12,9 +12,12 @@ spec:
     spec:
       automountServiceAccountToken: false  # Highlander does not use the API server
       securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
-      topologySpreadConstraints:
-        - {topologyKey: kubernetes.io/hostname, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway,
-           labelSelector: {matchLabels: {app: embedded}}, matchLabelKeys: [pod-template-hash]}
+      # Two pods on one machine would be a quorum, so this needs three machines. Unlike a topology
+      # spread constraint, the rule also counts a pod that is terminating.
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: embedded}}}
       containers:
         - name: worker
           image: registry.example/app:1  # yours, with highlander in it

@@ -20,7 +20,7 @@ func TestMain(m *testing.M) {
 }
 
 // TestManifests applies each example of deploy/kubernetes as it is shipped, and then shortens its
-// minReadySeconds.
+// minReadySeconds. Only the example "embedded" is changed first, to fit on one machine.
 func TestManifests(t *testing.T) {
 	c := startCluster(t)
 	for name, test := range map[string]func(namespace){
@@ -111,10 +111,11 @@ func testCron(n namespace) {
 	}
 }
 
+// applyEmbedded applies the example without its anti-affinity, which [TestEmbeddedPlacement] covers.
 func (n namespace) applyEmbedded() {
 	n.t.Helper()
 	n.kubectl("create", "secret", "generic", "embedded", "--from-literal", fmt.Sprintf("key=%x", rand.Text()[:16]))
-	n.apply("embedded")
+	n.kubectl("apply", "-k", "testdata/one-machine")
 	n.setMinReady("embedded", 5)
 }
 
