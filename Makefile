@@ -7,8 +7,9 @@
 # make test-oldest the library modules with the oldest clients that they allow; LIBRARIES=redis tests less
 # make test-newest the same with the newest clients
 # make test-old-servers  each store on an old server; make test-old-redis tests one
-# make soak        the long check: older releases, old servers, old and new clients, the .deb under systemd, real programs, many seeds, and labs of 1,000 faults
+# make soak        the long check: older releases, old servers, old and new clients, the .deb under systemd, Docker, real programs, many seeds, and labs of 1,000 faults
 # make soak-parts  list its parts, such as soak-safety-stories, which take at most half an hour each
+# make soak-docker the part with the Dockerfile, Compose and Swarm on real engines
 # make fuzz        each fuzz target, for FUZZTIME
 # make vulncheck   govulncheck on the command and the library modules
 # make lint        gofmt, golangci-lint and actionlint; make lint PKG=./store/... checks less
@@ -61,10 +62,11 @@ UNRACED_TESTS := '^(TestStoreWithReplicas|TestStarvedHolderKeepsItsQuorum)$$'
 PODS := internal/test/pods
 # So do these, and only in the soak check.
 SYSTEMD := internal/test/systemd
+DOCKER := internal/test/docker
 PROGRAMS := internal/test/programs
 
 TESTED = $(shell go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' work)
-RACED = $(filter-out $(shell go list $(addprefix ./,$(BLACK_BOX) $(PROTOCOLS) $(CLIENT_GO) $(PODS) $(SYSTEMD) $(PROGRAMS))),$(TESTED))
+RACED = $(filter-out $(shell go list $(addprefix ./,$(BLACK_BOX) $(PROTOCOLS) $(CLIENT_GO) $(PODS) $(SYSTEMD) $(DOCKER) $(PROGRAMS))),$(TESTED))
 
 # CHECK is the build tag that selects the tests: see internal/test/suite. Go's test cache does not
 # notice changes in a program that a test builds, hence -count=1. The quick check has run go vet.
@@ -157,7 +159,7 @@ test-old-valkey:
 	$(call test-on,redis,valkey-server,9.0.3,redis-server)
 
 # The parts of the soak check. Each takes at most half an hour on two cores: split a part that outgrows that.
-SOAK_TESTS := vet race plain pods systemd programs oldest-root oldest-others newest-root newest-others old-servers
+SOAK_TESTS := vet race plain pods systemd docker programs oldest-root oldest-others newest-root newest-others old-servers
 SIMULATIONS := leasing coordinator stories
 SOAK_SEEDS := properties $(addprefix safety-,$(SIMULATIONS)) $(addprefix waits-,$(SIMULATIONS))
 SOAK_LABS := $(addprefix faults-,embedded postgres crowd mysql etcd) $(addprefix cron-,embedded postgres etcd) \
@@ -183,6 +185,8 @@ soak-plain: test-plain
 soak-pods: test-pods
 soak-systemd:
 	$(TEST) ./$(SYSTEMD)
+soak-docker:
+	. .ci/install; $(TEST) -v ./$(DOCKER)
 soak-programs:
 	. .ci/install; install_programs; $(TEST) ./$(PROGRAMS)
 soak-oldest-root soak-newest-root: soak-%-root:

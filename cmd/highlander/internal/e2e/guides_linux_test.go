@@ -198,7 +198,7 @@ func TestGuideToImages(t *testing.T) {
 	r := newReaderOnPostgres(t)
 	r.install("worker")
 	program := filepath.Join(r.dir, "highlander")
-	build := strings.Replace(manual.Block(t, "guides/kubernetes.md", "CGO_ENABLED=0"), "-o highlander", "-buildvcs=false -o "+program, 1)
+	build := strings.Replace(manual.Block(t, "guides/docker.md", "CGO_ENABLED=0"), "-o highlander", "-buildvcs=false -o "+program, 1)
 	cmd := exec.CommandContext(t.Context(), "sh", "-c", build)
 	cmd.Dir = manual.Root(t)
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -213,7 +213,7 @@ func TestGuideToImages(t *testing.T) {
 	}
 
 	var image containerSpec
-	for line := range strings.Lines(manual.Block(t, "guides/kubernetes.md", "COPY")) {
+	for line := range strings.Lines(manual.Block(t, "guides/docker.md", "COPY highlander")) {
 		switch instruction, value, _ := strings.Cut(line, " "); instruction {
 		case "ENTRYPOINT":
 			must(t, json.Unmarshal([]byte(value), &image.EntryPoint))
