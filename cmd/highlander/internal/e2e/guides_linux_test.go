@@ -130,7 +130,8 @@ func TestGuideToCrontabs(t *testing.T) {
 	block := manual.Block(t, "guides/crontab.md", "export HIGHLANDER_CLUSTER")
 	holder := r.start(block)
 	holder.stderr.next("job scheduled", "shop/sync")
-	r.start(manual.Block(t, "guides/crontab.md", "highlander cron --id shop")).stderr.next("waiting for the lease")
+	standby := r.start(manual.Block(t, "guides/crontab.md", "highlander cron --id shop"))
+	standby.stderr.next("waiting for the lease")
 	r.check(manual.Block(t, "guides/crontab.md", "$ highlander cron list"))
 
 	effects := []string{"sync works", "TERM", "paused=true", "paused=false"}
@@ -151,6 +152,16 @@ func TestGuideToCrontabs(t *testing.T) {
 	journal := "cat " + writeFile(t, "journal", holder.stderr.all(), 0o600)
 	search := strings.NewReplacer("journalctl -u highlander-cron@shop", journal, "2026-12-28T05:15", tick[1])
 	r.start(search.Replace(manual.Block(t, "guides/crontab.md", "journalctl"))).stdout.nextEach("run started", "sync works")
+
+	for _, node := range []*process{standby, holder} {
+		node.signal(syscall.SIGTERM)
+		node.exits(0)
+	}
+	crontab += manual.Block(t, "guides/crontab.md", "@reboot")
+	must(t, os.WriteFile(filepath.Join(r.dir, "shop.crontab"), []byte(crontab), 0o600))
+	restarted := r.start(block)
+	restarted.stderr.next("id=shop/sync", "sync works")
+	r.start("highlander cron stop shop/sync").exits(0)
 
 	single := r.start(manual.Block(t, "guides/crontab.md", "highlander cron --id report"))
 	single.stderr.next("job scheduled", "id=report", "zone=Europe/Berlin")
