@@ -96,6 +96,15 @@ func TestGuideToWorkers(t *testing.T) {
 	first.signal(syscall.SIGTERM)
 	first.exits(0)
 	second.stdout.next("mailer works")
+	second.signal(syscall.SIGTERM)
+	second.exits(0)
+
+	// This mailer exits after its first batch, which "serve" would count as a failure.
+	writeScript(t, filepath.Join(r.dir, "mailer"), `[ -e sent ] || exec touch sent
+echo "second batch"; exec sleep 1000`)
+	batches := r.start(manual.Block(t, "guides/worker.md", "highlander run --id mailer"))
+	batches.stdout.next("second batch")
+	batches.stderr.next("the child returned without an error")
 }
 
 // Each flag has tests of its own. This test shows that the guides' commands start and stop the worker.
