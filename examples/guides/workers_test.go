@@ -11,6 +11,7 @@ import (
 
 	"highlander"
 	"highlander/highlandertest"
+	"highlander/internal/test/suite"
 )
 
 func serveMailer(ctx context.Context, cluster highlander.Cluster, sendBatch func(context.Context) error) error {
@@ -140,5 +141,48 @@ func TestWorkThatEndsRunsInTurnOrIsSkipped(t *testing.T) {
 		startOnTwoNodes(backUpUnlessRunning)
 		time.Sleep(time.Hour)
 		expect(t, runs, "a")
+	})
+}
+
+func stepDown(ctx context.Context, cluster highlander.Cluster, id string) error {
+	holder, err := cluster.Lookup(ctx, id)
+	if err != nil {
+		return err // ErrNotHeld if the id has no holder
+	}
+	if holder.Node != cluster.Node() {
+		return nil // another replica is the holder
+	}
+	return cluster.(highlander.Mover).Move(ctx, id, "")
+}
+
+func TestOnlyTheHolderStepsDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster, started := highlandertest.New(), make(chan string, 10)
+		startReplica := func(name string) {
+			start(t, func(ctx context.Context) error {
+				return highlander.Serve(ctx, cluster.Node(name), "mailer", func(ctx context.Context) error {
+					started <- name
+					<-ctx.Done()
+					return nil
+				})
+			})
+		}
+		stepDownOn := func(name string) error { return stepDown(t.Context(), cluster.Node(name), "mailer") }
+
+		if err := stepDownOn("a"); !errors.Is(err, highlander.ErrNotHeld) {
+			t.Errorf("without a holder, stepDown returned %v, want ErrNotHeld", err)
+		}
+		startReplica("a")
+		if stepDownOn("a") == nil {
+			t.Error("stepDown succeeded without a standby")
+		}
+		startReplica("b")
+		suite.Must(t, stepDownOn("b"))
+		expect(t, started, "a")
+
+		suite.Must(t, stepDownOn("a"))
+		expect(t, started, "b")
+		suite.Must(t, stepDownOn("b"))
+		expect(t, started, "a")
 	})
 }
