@@ -9,7 +9,7 @@ import (
 
 // DefaultTTL was the default TTL of earlier releases.
 //
-// Deprecated: The default is now 17 s, so that a child survives 8 s without the API server.
+// Deprecated: The default is now 17 s, so that a child survives about 10 s without the API server.
 // Pass no TTL to get it.
 const DefaultTTL = 15 * time.Second
 

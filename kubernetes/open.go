@@ -17,8 +17,8 @@ import (
 	"highlander/store"
 )
 
-// defaultTTL lets a child with the default Shutdown survive 8 s without the API server, as a
-// leader of client-go does, and leaves two seconds for a server that is slow when it returns.
+// defaultTTL lets a child with the default Shutdown survive about 10 s without the API server: the 8 s
+// that a leader of client-go survives, and two seconds for a server that is slow when it returns.
 const defaultTTL = 17 * time.Second
 
 // New returns the cluster that a client of the program reaches, which Close leaves open. An
