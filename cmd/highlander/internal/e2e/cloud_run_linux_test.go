@@ -12,7 +12,7 @@ import (
 // Cloud Run starts an instance of a service only if it listens on $PORT, which is 8080 by default, and
 // not just on 127.0.0.1. The address 127.0.0.2 stands in for the instance's own.
 func TestGuideToCloudRun(t *testing.T) {
-	flag := regexp.MustCompile("Cloud Run service.*`(--http [^`]*8080)`").FindStringSubmatch(manual.Read(t, "guides/kubernetes.md"))
+	flag := regexp.MustCompile("Cloud Run service.*`(--http [^`]*8080)`").FindStringSubmatch(manual.Read(t, "reference/platforms.md"))
 	if flag == nil {
 		t.Fatal("the guide has no --http for the port of a Cloud Run service")
 	}
