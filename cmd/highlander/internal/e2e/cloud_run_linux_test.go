@@ -14,7 +14,7 @@ import (
 func TestGuideToCloudRun(t *testing.T) {
 	flag := regexp.MustCompile("Cloud Run service.*`(--http [^`]*8080)`").FindStringSubmatch(manual.Read(t, "reference/platforms.md"))
 	if flag == nil {
-		t.Fatal("the guide has no --http for the port of a Cloud Run service")
+		t.Fatal("the manual has no --http for the port of a Cloud Run service")
 	}
 	r := newReaderOnPostgres(t)
 	r.install("worker")
