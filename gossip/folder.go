@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
@@ -61,6 +62,9 @@ func openStateFolder(cfg Config, log *slog.Logger, warning *sharedText) (*stateF
 		log.Info("read the state folder", "folder", cfg.State, "records", len(content.Records))
 		f.use(dir, content.SetAside)
 		f.content = content
+		if isInRelease(dir.Path()) {
+			log.Warn("the state folder is inside a linked directory, where a deploy would leave it behind; set state to a path outside", "folder", dir.Path())
+		}
 	case isLocked && (cfg.StateOptional || cfg.sharesPorts()):
 		log.Info("another process uses the state folder; this node takes it over when that process ends", "folder", cfg.State)
 		f.takeover = &folderTakeover{locked: locked}
@@ -71,6 +75,17 @@ func openStateFolder(cfg Config, log *slog.Logger, warning *sharedText) (*stateF
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
 	return f, nil
+}
+
+// isInRelease reports whether the working directory is a symbolic link such as /srv/app/current, and path lies in
+// the link's target.
+func isInRelease(path string) bool {
+	link, _ := os.Getwd()
+	if _, err := os.Readlink(link); err != nil {
+		return false
+	}
+	release, err := filepath.EvalSymlinks(link)
+	return err == nil && strings.HasPrefix(path, release+string(filepath.Separator))
 }
 
 // use makes dir the folder to write to. setAside are the damaged files that were found when it was opened.

@@ -69,6 +69,11 @@ func Open(path, cluster string, optional bool) (*Dir, Content, error) {
 		d.path = absolute
 		err = makeDir(filepath.Join(d.path, recordsName))
 	}
+	// The name of the working directory may contain a link that a deploy turns. The files must stay with their lock.
+	if err == nil && !filepath.IsAbs(path) {
+		absolute, err = filepath.EvalSymlinks(absolute)
+		d.path = cmp.Or(absolute, d.path)
+	}
 	if err != nil {
 		return nil, Content{}, d.wrap(err)
 	}
