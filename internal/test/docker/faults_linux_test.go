@@ -71,7 +71,7 @@ func (p *project) checkRecordsSurviveRestart() {
 	if runs := p.ledger()[from:].of(pausedJob); len(runs) > 0 {
 		p.t.Errorf("the paused job ran %d times after the restart", len(runs))
 	}
-	if list := p.hosts[0].run(highlander("cron list --json " + pausedJob)); !strings.Contains(strings.ReplaceAll(list, pausedJob, ""), "paused") {
+	if list := p.hosts[0].run(highlander("cron list --json " + pausedJob)); !strings.Contains(list, `"paused":true`) {
 		p.t.Errorf("cron list does not show the pause:\n%s", list)
 	}
 }

@@ -96,14 +96,20 @@ func TestSwarm(t *testing.T) {
 	p.checkKills()
 	p.checkNetsplits()
 
-	p.observe("an overlapping deploy", func() { p.updateStack(startFirst + deploy) })
+	p.observe("a new stack", func() {
+		old := p.settle()
+		manager.run("docker stack rm shop-jobs\n" + startFirst + deploy)
+		p.awaitNodes(old, hosts...)
+	})
+	p.observe("an overlapping deploy", func() { p.updateStack("sed -i s/app:2/app:1/ swarm.yaml\n" + deploy) })
 	p.checkRecordsSurviveRestart()
 }
 
-// startFirst edits the stack for an overlapping deploy. Each machine gets room for a second task, and all
-// tasks are replaced at once, so that Swarm spreads the new tasks evenly. An old task runs until its
-// successor's first health check.
-const startFirst = `sed -i -e s/app:2/app:1/ -e 's/per_node: 1/per_node: 2/' -e 's/order: stop-first/order: start-first, parallelism: 0/' \
+// startFirst edits the stack for overlapping deploys. Only a global service starts each new task on its
+// predecessor's machine, and only a new service can have another mode. The health check prolongs the
+// overlap, because an old task runs until its successor is healthy.
+const startFirst = `sed -i -e 's/replicas: 3/mode: global/' -e 's/max_replicas_per_node: 1, //' \
+	-e 's/order: stop-first, delay: 10s/order: start-first, parallelism: 0/' \
 	-e '/env_file/a\    healthcheck: {test: "true", interval: 5s}' swarm.yaml
 `
 
