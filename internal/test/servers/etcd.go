@@ -42,6 +42,9 @@ func StartEtcd(members int, args ...string) (*Etcd, error) {
 // buildEtcd returns the path of the workspace's etcd. It runs once, because parallel go commands would
 // each compile the same packages.
 var buildEtcd = sync.OnceValues(func() (string, error) {
+	if err := checkMayBuild(); err != nil {
+		return "", err
+	}
 	build := exec.Command("go", "tool", "-n", "go.etcd.io/etcd/server/v3")
 	build.Env = append(build.Environ(), "GOWORK=auto") // even if the test runs without the workspace
 	program, err := build.Output()

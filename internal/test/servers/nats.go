@@ -18,6 +18,7 @@ type NATS struct {
 // StartNATS starts a server, with more arguments if there are any. It builds the server that the tests
 // of package nats use as a library, so it needs the workspace.
 func StartNATS(t *testing.T, args ...string) (*NATS, error) {
+	suite.Must(t, checkMayBuild())
 	binary := filepath.Join(t.TempDir(), "nats-server")
 	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", binary, "github.com/nats-io/nats-server/v2")
 	if output, err := build.CombinedOutput(); err != nil {

@@ -16,7 +16,6 @@ import (
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cron"
-	"highlander/internal/test/suite"
 )
 
 func TestCrontabRunsWithItsVariablesInputAndLog(t *testing.T) {
@@ -74,7 +73,6 @@ func awaitJob(t *testing.T, url string) {
 }
 
 func TestCronJobThroughADeployAKillAndRequests(t *testing.T) {
-	suite.Quick(t)
 	onSharedServers(t, func(t *testing.T, s *testServer) {
 		url := s.with("ttl=30s")
 		ask := func(verb string, code int, want string) {

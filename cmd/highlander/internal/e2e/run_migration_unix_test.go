@@ -12,7 +12,6 @@ import (
 
 	"highlander"
 	"highlander/internal/test/manual"
-	"highlander/internal/test/suite"
 )
 
 // migrationScript waits for the file "result", and exits with the code in it. Like some migration
@@ -92,7 +91,6 @@ func (m *migration) shows(state highlander.IDState, reason highlander.Reason) {
 }
 
 func TestMigrationPrecedesEveryApp(t *testing.T) {
-	suite.Quick(t)
 	m := newMigration(t)
 	replicas := m.start("entrypoint")
 	m.write("result", "0")

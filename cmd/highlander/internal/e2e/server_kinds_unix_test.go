@@ -35,7 +35,7 @@ func startPostgres(t *testing.T) *testServer {
 
 func startEtcd(t *testing.T) *testServer {
 	t.Helper()
-	suite.NeedCI(t)
+	suite.Need(t, "a build of etcd's server", nil) // it takes minutes
 	s, err := servers.StartEtcd(1)
 	must(t, err)
 	return &testServer{

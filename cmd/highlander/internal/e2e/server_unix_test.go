@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"highlander/cmd/highlander/internal/cli/statusview"
-	"highlander/internal/test/suite"
 )
 
 // testServer is a real server with nothing in it.
@@ -117,7 +116,6 @@ func startWaiting(t *testing.T, url, lock string, env ...string) *process {
 }
 
 func TestCommandRunsOnOneNodeOfAServer(t *testing.T) {
-	suite.Quick(t)
 	onSharedServers(t, func(t *testing.T, s *testServer) {
 		lock := filepath.Join(t.TempDir(), "lock")
 		url := s.with("ttl=" + longTTL.String())
