@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"highlander/internal/test/manual"
+	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
 )
 
@@ -25,9 +26,11 @@ func TestProgramOfTheWorkerGuide(t *testing.T) {
 	prints := make(chan int, 100) // which replica has printed
 	joined := make(chan int, 100) // which replica has got past Open
 	var replicas []*exec.Cmd
-	for i := range 3 {
+	addrs := []string{servers.FreeAddr(), servers.FreeAddr(), servers.FreeAddr()}
+	for i, addr := range addrs {
 		replica := exec.Command(binary)
-		replica.Env = append(os.Environ(), "GORACE=atexit_sleep_ms=0")
+		url := "gossip://" + addr + "?expect=3&join=" + strings.Join(addrs, ",")
+		replica.Env = append(os.Environ(), "GORACE=atexit_sleep_ms=0", "HIGHLANDER_CLUSTER="+url)
 		out, err := replica.StdoutPipe()
 		if err != nil {
 			t.Fatal(err)
@@ -94,11 +97,13 @@ func TestProgramOfTheWorkerGuide(t *testing.T) {
 	}
 }
 
-// buildWorkerGuide builds the whole program of the guide.
+// buildWorkerGuide builds the whole program of the guide. It takes the URL from the environment, as the guide advises
+// for production, because "gossip://" would join the cluster that the user may have on this machine.
 func buildWorkerGuide(t *testing.T) (binary string) {
 	t.Helper()
 	suite.NeedCI(t)
 	program := manual.Block(t, "go/workers.md", "package main")
+	program = strings.Replace(program, `"gossip://"`, `os.Getenv("HIGHLANDER_CLUSTER")`, 1)
 	dir := t.TempDir()
 	source, binary := filepath.Join(dir, "main.go"), filepath.Join(dir, "program")
 	if err := os.WriteFile(source, []byte(program), 0o600); err != nil {

@@ -14,7 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
 
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
@@ -159,26 +158,10 @@ func (p *process) end(t *testing.T, signal os.Signal) int {
 	return p.cmd.ProcessState.ExitCode()
 }
 
-// isolate gives this thread, and what it starts, a network of its own: replicas
-// without configuration join whoever is on the loopback interface.
+// isolate returns the empty URL of replicas without configuration, and gives them a network of their own.
 func isolate(t *testing.T) string {
 	t.Helper()
-	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-		suite.Need(t, "lab", fmt.Errorf("make a network namespace, which takes root: %w", err))
-	}
-	socket, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer unix.Close(socket)
-	loopback, err := unix.NewIfreq("lo")
-	if err != nil {
-		t.Fatal(err)
-	}
-	loopback.SetUint16(unix.IFF_UP)
-	if err := unix.IoctlIfreq(socket, unix.SIOCSIFFLAGS, loopback); err != nil {
-		t.Fatalf("bring up the loopback interface: %v", err)
-	}
+	suite.IsolateNetwork(t)
 	return ""
 }
 

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
+	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -117,15 +117,25 @@ func TestJoinThatFailsClosesItsPort(t *testing.T) {
 	transport.port.Close()
 }
 
-// Three processes on one machine find each other without any configuration. The label keeps
-// other clusters on this machine out of the test.
+// Three nodes on one machine find each other without any configuration. They run in a process of their own, because
+// only a whole process can leave the network in which the user's nodes may be.
 func TestNoConfigurationAtAll(t *testing.T) {
 	t.Parallel()
+	const isolatedEnv = "HIGHLANDER_TEST_ISOLATED"
+	if os.Getenv(isolatedEnv) == "" {
+		suite.IsolateNetwork(t)
+		self := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
+		self.Env = append(os.Environ(), isolatedEnv+"=1")
+		if output, err := self.CombinedOutput(); err != nil || !strings.Contains(string(output), "--- PASS") {
+			t.Errorf("%v\n%s", err, output)
+		}
+		return
+	}
+
 	w := newWorld(t)
-	label := fmt.Sprint(t.Name(), os.Getpid(), rand.Uint64())
 	var nodes []*gossip.Cluster
 	for range 3 {
-		c, err := gossip.Join(t.Context(), gossip.Config{Label: label, Logger: w.log})
+		c, err := gossip.Join(t.Context(), gossip.Config{Logger: w.log})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -112,9 +112,9 @@ func nodeIn(line string) string {
 }
 
 func TestThreeTerminalsWithNoConfiguration(t *testing.T) {
-	suite.Quick(t)
 	t.Parallel()
-	url := "gossip://?label=" + label(t)
+	suite.IsolateNetwork(t)
+	const url = "gossip://"
 	first := startWorker(t, url, forever)
 	node := nodeIn(first.stdout.next("hello runs on"))
 	second := startWorker(t, url, forever)

@@ -8,14 +8,14 @@ import (
 	"testing"
 
 	"highlander/internal/test/manual"
+	"highlander/internal/test/suite"
 )
 
-// TestTutorial types the whole tutorial into one bash. Only the label of the cluster is added, to
-// keep other tests out.
+// TestTutorial types the whole tutorial into one bash.
 func TestTutorial(t *testing.T) {
 	t.Parallel()
-	cluster := "gossip://?label=" + label(t)
-	shell := newReader(t, cluster).prepare("exec bash")
+	suite.IsolateNetwork(t)
+	shell := newReader(t, "gossip://").prepare("exec bash")
 	input, err := shell.cmd.StdinPipe()
 	must(t, err)
 	shell.start()
@@ -41,7 +41,7 @@ func TestTutorial(t *testing.T) {
 	enter(`set -m; trap 'kill $(jobs -p)' EXIT`)
 	for _, block := range manual.Blocks(t, "tutorial.md") {
 		if block.Language == "sh" {
-			enter(strings.ReplaceAll(block.Text, "gossip://?", cluster+"&"))
+			enter(block.Text)
 			continue
 		}
 		for _, step := range manual.Steps(block.Text) {
