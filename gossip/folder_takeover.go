@@ -27,8 +27,18 @@ const (
 type folderTakeover struct {
 	locked *statedir.Locked
 
-	// isUnwritten is set while no member of this node's cluster, including this node, writes to the folder.
-	isUnwritten atomic.Bool
+	// hasNoWriter is set while no member of this node's cluster, including this node, has the folder.
+	hasNoWriter atomic.Bool
+
+	// overdue is the last save for which awaitSave has waited in vain, or nil.
+	overdue atomic.Pointer[coordinator.Version]
+}
+
+// expectsSaves reports whether a save can be expected to appear in the folder. After one has not, the lock's owner may be
+// frozen or have a bad disk, and a wait for each further save would cost a job its ticks.
+func (t *folderTakeover) expectsSaves() bool {
+	overdue := t.overdue.Load()
+	return !t.hasNoWriter.Load() && (overdue == nil || t.locked.Includes(*overdue))
 }
 
 // takeOver waits for the lock, and then gives the folder to the node. It returns false if the cluster is closed
@@ -56,7 +66,7 @@ func (f *stateFolder) awaitLock(a *agent) (_ *statedir.Dir, _ statedir.Content, 
 	for pause := tryLockEvery; retry.Sleep(a.c.ctx, pause); {
 		dir, content, err := t.locked.Open()
 		if err == nil {
-			t.isUnwritten.Store(false)
+			t.hasNoWriter.Store(false)
 			return dir, content, true
 		}
 
@@ -70,9 +80,9 @@ func (f *stateFolder) awaitLock(a *agent) (_ *statedir.Dir, _ statedir.Content, 
 		}
 
 		// An owner that shuts down leaves the cluster before its last write.
-		isUnwritten := time.Since(writtenAt) > coordinator.SlowWrite
-		t.isUnwritten.Store(isUnwritten)
-		if isUnwritten {
+		hasNoWriter := time.Since(writtenAt) > coordinator.SlowWrite
+		t.hasNoWriter.Store(hasNoWriter)
+		if hasNoWriter {
 			f.warnUnusable(err)
 		} else {
 			f.warning.set("")
@@ -90,12 +100,16 @@ func hasFolder(members []coordinator.Peer, id string) bool {
 // the end of the lock's owner and the takeover. Like any other node's disk, the folder gets only
 // coordinator.SlowWrite (rule Bad disk).
 func (f *stateFolder) awaitSave(ctx context.Context, v coordinator.Version) error {
-	if f == nil || f.takeover.isUnwritten.Load() {
+	if f == nil || !f.takeover.expectsSaves() {
 		return nil
 	}
 	deadline := time.Now().Add(coordinator.SlowWrite)
 	look := retry.Backoff{First: time.Millisecond, Max: maxLookPause}
-	for !f.takeover.locked.Includes(v) && time.Now().Before(deadline) {
+	for !f.takeover.locked.Includes(v) {
+		if time.Now().After(deadline) {
+			f.takeover.overdue.Store(&v)
+			return nil
+		}
 		if !look.Sleep(ctx) {
 			return context.Cause(ctx)
 		}

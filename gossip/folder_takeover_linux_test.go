@@ -57,6 +57,24 @@ func TestSaveWaitsUntilTheFolderIsTakenOver(t *testing.T) {
 	recordFile(t, a.cfg.State, "id")
 }
 
+// A frozen owner looks the same, but would take a second process.
+func TestOwnerThatCannotWriteDelaysOnlyOneSave(t *testing.T) {
+	t.Parallel()
+	w := newFolderWorld(t)
+	a := w.hosts(0, "a")[0]
+	a.cfg.State = w.folderWith(t, "id")
+	blockWrites(t, a.cfg.State, "id")
+	a.start()
+	l := acquire(t, a.join(), "id")
+
+	const saves = 100 // with a wait for each, they would take longer than the patience
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	for range saves {
+		suite.Must(t, l.(highlander.Checkpointer).Save(ctx, []byte("in memory")))
+	}
+}
+
 func TestFolderOfAProcessInAnotherClusterIsReportedUntilItIsFree(t *testing.T) {
 	t.Parallel()
 	w, a := hostWithFolder(t)
