@@ -21,13 +21,14 @@ var (
 	startVerbs = []string{"start", "restart", "run", "exec", "up"}
 
 	// wrappers are programs and shell words that execute their arguments.
-	wrappers = []string{"sudo", "env", "exec", "nice", "ionice", "chronic", "timeout", "flock", "if", "then", "else", "do", "{"}
+	wrappers = []string{"sudo", "env", "exec", "nice", "nohup", "ionice", "chronic", "timeout", "flock", "if", "then", "else", "do", "{"}
 
 	// optionWithValue matches the usual options of the wrappers whose value is the next argument.
 	optionWithValue = regexp.MustCompile(`^-[a-zA-Z]*[ugCD]$|^--(?:user|group|chdir|unset)$`)
 
-	// shellToken matches a word of a shell command, with its quotes, or an operator that ends a command.
-	shellToken = regexp.MustCompile(`(?:'[^']*'|"[^"]*"|[^\s;&|()])+|[;&|()]`)
+	// shellToken matches a word of a shell command, with its quotes and substitutions, or an operator that ends a
+	// command.
+	shellToken = regexp.MustCompile(`(?:'[^']*'|"[^"]*"|\$\([^)]*\)|[^\s;&|()])+|[;&|()]`)
 )
 
 // WarnOfWorker warns if the command of a worker starts a unit or a container.
@@ -46,27 +47,43 @@ const JobWarning = "a time-out or a stop ends only the client, and the work goes
 // [JobWarning]. A job such as "systemctl restart nginx" or "docker compose up -d" does not count, since
 // it is meant to leave its work behind.
 func OutlivesStop(args []string) bool {
-	if len(args) == 3 && args[1] == "-c" {
-		return slices.ContainsFunc(splitScript(args[2]), OutlivesStop)
+	if _, verbAndArgs := find(args); verbAndArgs != nil {
+		command := strings.Join(verbAndArgs, " ") + " "
+		return (verbAndArgs[0] == "run" || verbAndArgs[0] == "exec") && !needsNoWarning.MatchString(command)
 	}
-	_, verbAndArgs := find(args)
-	if verbAndArgs == nil || (verbAndArgs[0] != "run" && verbAndArgs[0] != "exec") {
-		return false
+	if last := len(args) - 1; last >= 2 && scriptOption.MatchString(args[last-1]) {
+		return slices.ContainsFunc(splitScript(unquote(args[last])), OutlivesStop)
 	}
-	hasInit := verbAndArgs[0] == "run" && slices.Contains(verbAndArgs, "--init")
-	return !hasInit && !timeoutCommand.MatchString(strings.Join(verbAndArgs, " "))
+	return false
 }
 
-// timeoutCommand matches a call of timeout, also in a script for the container's shell.
-var timeoutCommand = regexp.MustCompile(`[\s/'";&]timeout\s`)
+var (
+	// needsNoWarning matches "run" with --init or --detach, and a call of timeout, also in a script for the
+	// container's shell.
+	needsNoWarning = regexp.MustCompile(`^run .*?(?:--init(?:=true)?|--detach|\B-d) |[\s/'";&]timeout\s`)
+
+	// scriptOption matches the option with which a shell or flock takes a script.
+	scriptOption = regexp.MustCompile(`^-[a-z]*c$`)
+)
+
+// unquote removes the quotes from a word that consists of one quoted string.
+func unquote(word string) string {
+	if len(word) >= 2 && strings.ContainsAny(word[:1], `'"`) && strings.IndexByte(word[1:], word[0]) == len(word)-2 {
+		return word[1 : len(word)-1]
+	}
+	return word
+}
 
 // splitScript returns the words of each command in a line for the shell.
 func splitScript(script string) [][]string {
 	commands := [][]string{nil}
 	for _, token := range shellToken.FindAllString(script, -1) {
-		if strings.Contains(";&|()", token) {
+		switch {
+		case token[0] == '#':
+			return commands
+		case strings.Contains(";&|()", token):
 			commands = append(commands, nil)
-		} else {
+		default:
 			commands[len(commands)-1] = append(commands[len(commands)-1], token)
 		}
 	}
