@@ -14,6 +14,7 @@ import (
 // and ends in "//deleted" when it is deleted. A link count of zero would be easier to read, but misses a
 // file that was renamed to a backup, and also occurs for a here-document and on some file systems.
 type fileMount struct {
+	id     string // differs for another mount at the same point
 	point  string // where the file is mounted
 	source string // the last element of its path on the host
 }
@@ -33,11 +34,11 @@ var mountEscaper = strings.NewReplacer(" ", `\040`, "\t", `\011`, "\n", `\012`, 
 
 // findMount returns the last mount at point, which hides the earlier ones.
 func findMount(mountinfo, point string) (m fileMount) {
-	const sourceField, pointField = 3, 4
+	const idField, sourceField, pointField = 0, 3, 4
 	escaped := mountEscaper.Replace(point)
 	for line := range strings.Lines(mountinfo) {
 		if fields := strings.Split(line, " "); len(fields) > pointField && fields[pointField] == escaped {
-			m = fileMount{point: point, source: path.Base(fields[sourceField])}
+			m = fileMount{id: fields[idField], point: point, source: path.Base(fields[sourceField])}
 		}
 	}
 	return m
@@ -49,5 +50,5 @@ func (m fileMount) isStale(file string) bool {
 		return false
 	}
 	now := mountOf(file)
-	return now.point == m.point && now.source != m.source
+	return now.id == m.id && now.source != m.source
 }
