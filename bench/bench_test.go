@@ -41,6 +41,9 @@ func TestBenchPrintsARowForEachMeasurement(t *testing.T) {
 				servers.Need(t, test.need)
 			}
 			t.Parallel()
+			if strings.HasPrefix(test.only, "embedded") && suite.RunIsolated(t) {
+				return
+			}
 			var text strings.Builder
 			b := &bench{out: &text, rounds: 1, only: strings.Split(test.only, ",")}
 			if err := b.run(t.Context()); err != nil {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -117,21 +116,12 @@ func TestJoinThatFailsClosesItsPort(t *testing.T) {
 	transport.port.Close()
 }
 
-// Three nodes on one machine find each other without any configuration. They run in a process of their own, because
-// only a whole process can leave the network in which the user's nodes may be.
+// Three nodes on one machine find each other without any configuration.
 func TestNoConfigurationAtAll(t *testing.T) {
 	t.Parallel()
-	const isolatedEnv = "HIGHLANDER_TEST_ISOLATED"
-	if os.Getenv(isolatedEnv) == "" {
-		suite.IsolateNetwork(t)
-		self := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
-		self.Env = append(os.Environ(), isolatedEnv+"=1")
-		if output, err := self.CombinedOutput(); err != nil || !strings.Contains(string(output), "--- PASS") {
-			t.Errorf("%v\n%s", err, output)
-		}
+	if suite.RunIsolated(t) {
 		return
 	}
-
 	w := newWorld(t)
 	var nodes []*gossip.Cluster
 	for range 3 {
