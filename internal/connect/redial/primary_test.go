@@ -235,6 +235,25 @@ func TestOverloadedServerGetsAPauseBetweenLogins(t *testing.T) {
 	})
 }
 
+// The slow logins may have waited for the end of a hang, just before the fail-over.
+func TestFirstPauseDoesNotDelayTheSearchForAPeer(t *testing.T) {
+	play(t, hooks.Holding, movesAt(11*time.Second, outcome{after: 5 * time.Second}), func(s *scene) {
+		s.timeOut(0)
+		s.wantUse(11*time.Second, "old")
+		s.locked(func() { s.stall = hooks.Stall{SuspectsFailOver: true} })
+		s.wantUse(6*time.Second, "old", "new")
+	})
+}
+
+func TestLastingOverloadGetsItsPauseAlthoughAPeerIsMissing(t *testing.T) {
+	play(t, hooks.Holding, movesAt(time.Hour, outcome{after: 5 * time.Second}), func(s *scene) {
+		s.timeOut(0)
+		s.locked(func() { s.stall = hooks.Stall{SuspectsFailOver: true} })
+		s.wantUse(55*time.Second, "old")
+		s.wantLogins(3, 3)
+	})
+}
+
 func TestHangEndsThePauseOfAnOverloadedServer(t *testing.T) {
 	play(t, hooks.Holding, movesAt(14*time.Second, outcome{after: 5 * time.Second}), func(s *scene) {
 		s.timeOut(0)

@@ -44,6 +44,11 @@ type trust struct {
 	mustLogIn   bool      // the connection is to be replaced, even if the node rests
 	isSwitching bool      // the store replaces it because of mustLogIn, and not after a time-out
 	retryAt     time.Time // when the next login beside it is due
+
+	// The first pause for an overload does not delay the search for a missing peer. The slow logins may only have
+	// waited for the end of a hang, and the peer may be about to take over on a new primary.
+	searchAt  time.Time // when that search is due; zero at all other times
+	hasPaused bool      // the latest login has begun a pause
 }
 
 // refusal is what a failed login says about the server.
@@ -111,13 +116,18 @@ func (t *trust) noteLogin(ctx context.Context, l loginInfo) {
 	predatesTimeout := !t.isSwitching && time.Since(l.ended) >= promptLogin
 	isCurrent := l.isNew && !hasWaited && !predatesTimeout
 	t.postponeLogin(ctx, l.ended) // the store may fetch the connection seconds later
+	hadPaused := t.hasPaused
+	t.hasPaused = false
 
 	switch {
 	case isFirst:
 		t.isStopgap = false
 	case isCurrent && isSlow:
 		// Two slow logins in a row show an overload, which a login after each time-out would keep up for ever.
-		t.pauseEnd = l.ended.Add(min(pausePerLoginTime*took, calmTime))
+		if !hadPaused {
+			t.searchAt = t.retryAt
+		}
+		t.pauseEnd, t.hasPaused = l.ended.Add(min(pausePerLoginTime*took, calmTime)), true
 		t.isStopgap, t.retryAt = false, t.pauseEnd
 	case isCurrent:
 		t.isStopgap, t.refusedAt, t.pauseEnd = false, time.Time{}, time.Time{}
@@ -149,7 +159,7 @@ func (t *trust) postponeLogin(ctx context.Context, lastEnded time.Time) {
 	if hooks.IsResting(ctx) {
 		longest = restingPatience
 	}
-	t.retryAt = lastEnded.Add(longest - rand.N(longest/2))
+	t.retryAt, t.searchAt = lastEnded.Add(longest-rand.N(longest/2)), time.Time{}
 }
 
 func (t *trust) isServerFull(ctx context.Context) bool {
@@ -181,6 +191,9 @@ func (t *trust) prefersStopgap(ctx context.Context) bool {
 // isLoginDue reports whether a login beside the connection is due within the given time. Most suspicions of a
 // fail-over are wrong, so they do not make the connection a stopgap.
 func (t *trust) isLoginDue(ctx context.Context, within time.Duration) bool {
-	isInDoubt := t.isStopgap || hooks.StallOf(ctx).SuspectsFailOver
-	return isInDoubt && !followsHolders(ctx) && time.Until(t.retryAt) <= within
+	missesPeer, dueAt := hooks.StallOf(ctx).SuspectsFailOver, t.retryAt
+	if missesPeer && !t.searchAt.IsZero() && t.searchAt.Before(dueAt) {
+		dueAt = t.searchAt
+	}
+	return (t.isStopgap || missesPeer) && !followsHolders(ctx) && time.Until(dueAt) <= within
 }
