@@ -82,14 +82,13 @@ func TestCrontabForgetsNothingWhenItsOnlyNodeIsKilled(t *testing.T) {
 		t.Errorf("the job is %+v, and its failure %+v", job, status.Failure)
 	}
 
-	// The folder is in use: an error if the URL names it, and else a warning.
-	const inUse = "a running process uses it"
+	// The folder is in use: an error if the URL names it, and otherwise the node runs and waits for it.
 	named := start(t, "run", "--id", "shop", "--cluster", alone+"?state="+filepath.Join(dir, "highlander-shop"), "--", "true")
 	named.exits(cli.ExitFailure)
-	named.stderr.has(inUse)
+	named.stderr.has("a running process uses it")
 	unnamed := inUnit(t, dir, "run", "--id", "shop", "--cluster", alone, "--", "true")
 	unnamed.exits(0)
-	unnamed.stderr.has("level=WARN", inUse)
+	unnamed.stderr.has("another process uses the state folder")
 }
 
 func TestCronSaysThatARestartForgetsWithoutAFolder(t *testing.T) {
