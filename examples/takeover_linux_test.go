@@ -14,7 +14,6 @@ import (
 	"testing"
 	"time"
 
-
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
 )
