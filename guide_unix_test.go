@@ -42,7 +42,7 @@ func TestProgramOfTheWorkerGuide(t *testing.T) {
 		if err := replica.Start(); err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { replica.Process.Kill() })
+		t.Cleanup(func() { _ = replica.Process.Kill() }) // it may have ended
 		replicas = append(replicas, replica)
 		go func() {
 			for lines := bufio.NewScanner(out); lines.Scan(); {
@@ -82,7 +82,7 @@ func TestProgramOfTheWorkerGuide(t *testing.T) {
 		}
 		return true
 	})
-	replicas[first].Process.Kill()
+	suite.Must(t, replicas[first].Process.Kill())
 	await("another one to print", prints, func(replica int) bool { return replica != first })
 	for i, replica := range replicas {
 		if i == first {
