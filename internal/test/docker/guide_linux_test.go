@@ -95,6 +95,7 @@ func TestSwarm(t *testing.T) {
 	})
 	p.checkKills()
 	p.checkNetsplits()
+	awaitManagers(t, hosts)
 
 	p.observe("a new stack", func() {
 		old := p.settle()
@@ -103,6 +104,20 @@ func TestSwarm(t *testing.T) {
 	})
 	p.observe("an overlapping deploy", func() { p.updateStack("sed -i s/app:2/app:1/ swarm.yaml\n" + deploy) })
 	p.checkRecordsSurviveRestart()
+}
+
+// awaitManagers waits until Swarm itself has recovered from a netsplit, which takes longer than Highlander needs.
+func awaitManagers(t *testing.T, managers []host) {
+	t.Helper()
+	for _, h := range managers {
+		await(t, func() error {
+			nodes, err := h.try("docker node ls --format '{{.Status}} {{.ManagerStatus}}'")
+			if strings.Count(nodes, "Ready Leader") != 1 || strings.Count(nodes, "Ready Reachable") != len(managers)-1 {
+				return fmt.Errorf("the nodes of the swarm are %q (%w)", nodes, err)
+			}
+			return nil
+		})
+	}
 }
 
 // startFirst edits the stack for overlapping deploys. Only a global service starts each new task on its
