@@ -2,6 +2,7 @@ package highlander
 
 import (
 	"context"
+	"reflect"
 
 	"highlander/internal/hooks"
 )
@@ -29,14 +30,36 @@ func (s *scope) awaitOwnRemoval(ctx context.Context, m *member) {
 	}
 }
 
-// endsWithRun reports whether ctx seems to end with a job's run, as the context of an errgroup does. Unlike
-// the context of a worker, it does not end when the job is told to stop, but only after the job's Drain.
+// endsWithRun reports whether ctx ends with a job's run, as the context of an errgroup does. Unlike the
+// context of a worker, it does not end when the job is told to stop, but only after the job's Drain.
 func endsWithRun(ctx context.Context) bool {
 	run, isRun := ctx.Value(hooks.RunKey{}).(context.Context)
-	if !isRun || ctx.Done() == nil {
+	if !isRun {
 		return false
 	}
-	deadline, _ := ctx.Deadline()
-	runDeadline, _ := run.Deadline()
-	return deadline.Equal(runDeadline)
+	for ; ctx != nil && ctx != run; ctx = parentOf(ctx) {
+		if ctx.Done() == nil {
+			return false
+		}
+	}
+	return true
+}
+
+// parentOf returns the context that ctx embeds, or nil. Package context has no other way to tell
+// WithTimeout(ctx) from WithTimeout(WithoutCancel(ctx)) before ctx has ended.
+func parentOf(ctx context.Context) context.Context {
+	value := reflect.Indirect(reflect.ValueOf(ctx))
+	if value.Kind() != reflect.Struct {
+		return nil
+	}
+	field, ok := value.Type().FieldByName("Context")
+	if !ok || !field.Anonymous {
+		return nil
+	}
+	embedded, err := value.FieldByIndexErr(field.Index)
+	if err != nil {
+		return nil
+	}
+	parent, _ := reflect.TypeAssert[context.Context](embedded)
+	return parent
 }

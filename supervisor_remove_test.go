@@ -51,6 +51,12 @@ func withTimeout(ctx context.Context, t *testing.T, timeout time.Duration) conte
 	return ctx
 }
 
+func withCancel(ctx context.Context, t *testing.T) context.Context {
+	ctx, cancel := context.WithCancel(ctx)
+	t.Cleanup(cancel)
+	return ctx
+}
+
 // shapes all give the work at least DefaultShutdown.
 var shapes = map[string]shape{
 	"child": asChild(0), "singleton": asSingleton(0), "unlimited": asSingleton(math.MaxInt64), "tree": asTree(0, asSingleton(0)),
@@ -63,6 +69,26 @@ var detachers = map[string]func(context.Context, *testing.T) context.Context{
 	"WithTimeout": func(ctx context.Context, t *testing.T) context.Context {
 		return withTimeout(context.WithoutCancel(ctx), t, time.Minute)
 	},
+	"WithCancel": func(ctx context.Context, t *testing.T) context.Context {
+		return withCancel(context.WithoutCancel(ctx), t)
+	},
+}
+
+// foreignContext does not embed its parent.
+type foreignContext struct{ parent context.Context }
+
+func (c foreignContext) Deadline() (time.Time, bool) { return c.parent.Deadline() }
+func (c foreignContext) Done() <-chan struct{}       { return c.parent.Done() }
+func (c foreignContext) Err() error                  { return c.parent.Err() }
+func (c foreignContext) Value(key any) any           { return c.parent.Value(key) }
+
+// derivers make a context that ends with its parent.
+var derivers = map[string]func(context.Context, *testing.T) context.Context{
+	"WithCancel": withCancel,
+	"WithTimeout": func(ctx context.Context, t *testing.T) context.Context {
+		return withCancel(withTimeout(ctx, t, 500*time.Millisecond), t)
+	},
+	"foreign": func(ctx context.Context, _ *testing.T) context.Context { return foreignContext{ctx} },
 }
 
 func TestChildThatRemovesItselfInAGoroutineCanBeAddedAgain(t *testing.T) {
@@ -107,13 +133,13 @@ func withDeepStack(depth int, f func()) {
 
 func TestChildDoesNotWaitForItselfThroughAnErrgroup(t *testing.T) {
 	for name, wrap := range shapes {
-		t.Run(name, func(t *testing.T) {
-			wantWait(t, 0, wrap, func(ctx context.Context, t *testing.T, s *highlander.Supervisor) {
-				ctx, cancel := context.WithCancel(ctx)
-				defer cancel()
-				awaitRemovalOfX(ctx, t, s)
+		for how, derive := range derivers {
+			t.Run(name+"/"+how, func(t *testing.T) {
+				wantWait(t, 0, wrap, func(ctx context.Context, t *testing.T, s *highlander.Supervisor) {
+					awaitRemovalOfX(derive(ctx, t), t, s)
+				})
 			})
-		})
+		}
 	}
 }
 
