@@ -48,8 +48,9 @@ const JobWarning = "a time-out or a stop ends only the client, and the work goes
 // it is meant to leave its work behind.
 func OutlivesStop(args []string) bool {
 	if _, verbAndArgs := find(args); verbAndArgs != nil {
-		command := strings.Join(verbAndArgs, " ") + " "
-		return (verbAndArgs[0] == "run" || verbAndArgs[0] == "exec") && !needsNoWarning.MatchString(command)
+		hasRemedy := slices.ContainsFunc(leadingOptions(verbAndArgs), harmlessOption.MatchString) ||
+			timeoutCall.MatchString(strings.Join(verbAndArgs, " "))
+		return (verbAndArgs[0] == "run" || verbAndArgs[0] == "exec") && !hasRemedy
 	}
 	if last := len(args) - 1; last >= 2 && scriptOption.MatchString(args[last-1]) {
 		return slices.ContainsFunc(splitScript(unquote(args[last])), OutlivesStop)
@@ -58,13 +59,25 @@ func OutlivesStop(args []string) bool {
 }
 
 var (
-	// needsNoWarning matches "run" with --init or --detach, and a call of timeout, also in a script for the
-	// container's shell.
-	needsNoWarning = regexp.MustCompile(`^run .*?(?:--init(?:=true)?|--detach|\B-d) |[\s/'";&]timeout\s`)
+	// harmlessOption matches --init and --detach.
+	harmlessOption = regexp.MustCompile(`^(?:--init(?:=true)?|--detach|-[it]*d[it]*)$`)
+
+	// timeoutCall matches a call of timeout, also in a script for the container's shell.
+	timeoutCall = regexp.MustCompile(`[\s/'";&]timeout\s`)
 
 	// scriptOption matches the option with which a shell or flock takes a script.
 	scriptOption = regexp.MustCompile(`^-[a-z]*c$`)
 )
+
+// leadingOptions returns the options of a subcommand, without those of the container's program. Any option
+// may have a value, so they end at the second word in a row that is no option.
+func leadingOptions(verbAndArgs []string) []string {
+	end := 1
+	for end < len(verbAndArgs) && (strings.HasPrefix(verbAndArgs[end], "-") || strings.HasPrefix(verbAndArgs[end-1], "-")) {
+		end++
+	}
+	return verbAndArgs[1:end]
+}
 
 // unquote removes the quotes from a word that consists of one quoted string.
 func unquote(word string) string {
