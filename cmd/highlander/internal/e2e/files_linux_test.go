@@ -249,6 +249,43 @@ func TestCrontabCommandsChecksAndMessagesFollowTheLink(t *testing.T) {
 	}
 }
 
+func TestBrokenReleaseDoesNotSilenceItsMessage(t *testing.T) {
+	t.Parallel()
+	const fromFirstRelease = "sent a message from the first release"
+	for name, c := range map[string]struct {
+		flag, newScript string
+		want            string // in the log
+	}{
+		"--notify fails":          {"--notify", "exit 1", fromFirstRelease},
+		"--on-failure is missing": {"--on-failure", "", fromFirstRelease},
+		"--on-failure fails":      {"--on-failure", "exit 1", "--on-failure has failed"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			root := t.TempDir()
+			writeScript(t, root+"/v1/job", "echo first release")
+			writeScript(t, root+"/v1/tell", "touch "+root+"/told")
+			writeScript(t, root+"/v2/job", "exit 1")
+			if c.newScript != "" {
+				writeScript(t, root+"/v2/tell", c.newScript)
+			}
+			must(t, os.Symlink("v1", root+"/current"))
+			p := prepare(t, "cron", "--id", "job", "--schedule", "@every 1s", "--cluster", patientAlone, c.flag, "./tell", "--", "./job")
+			p.cmd.Path, _ = filepath.Abs(p.cmd.Path)
+			p.cmd.Env = append(p.cmd.Env, "ROOT="+root)
+			p.inShell(`cd "$ROOT/current"; exec "$@"`).start()
+			p.stdout.next("first release")
+
+			must(t, os.Symlink("v2", root+"/next"))
+			must(t, os.Rename(root+"/next", root+"/current"))
+			p.stderr.next(c.want)
+			if isTold := exists(root + "/told"); isTold != (c.want == fromFirstRelease) {
+				t.Errorf("the command of the first release has run: %t", isTold)
+			}
+		})
+	}
+}
+
 func TestCrontabThatIsMountedByItselfAndReplacedIsStale(t *testing.T) {
 	t.Parallel()
 	suite.NeedCI(t)

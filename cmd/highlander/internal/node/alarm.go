@@ -153,7 +153,7 @@ func (a *Alarm) notify(m alarm.Message) error {
 		state = "recovered"
 	}
 
-	if err := a.run("--notify", a.cfg.Notify, append(alarmEnviron(m), "HIGHLANDER_STATE="+state)); err != nil {
+	if err := a.run(notifyFlag, a.cfg.Notify, append(alarmEnviron(m), "HIGHLANDER_STATE="+state)); err != nil {
 		a.log.Error("--notify has failed", "id", m.ID, "problem", m.Kind, "state", state, "error", err)
 		return err
 	}

@@ -40,6 +40,17 @@ func Init(dir string) {
 // Name returns the name that Init has set.
 func Name() string { return name }
 
+// Former returns the directory to which the name led at the start, if it still exists and the name now
+// leads elsewhere.
+func Former() (dir string, ok bool) {
+	then, err := os.Stat(first)
+	if err != nil {
+		return "", false
+	}
+	now, err := os.Stat(name)
+	return first, err == nil && !os.SameFile(then, now)
+}
+
 // Follow enters the directory to which the name leads now, if path is relative.
 func Follow(path string) {
 	if !filepath.IsAbs(path) {
