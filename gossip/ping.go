@@ -19,6 +19,9 @@ type ping struct {
 	// Starved is true if the node that has asked was starved. An answer repeats it to say that the answering node
 	// allows for that, which release 0.7 and earlier do not.
 	Starved bool `json:",omitempty"`
+
+	// HasLoss is coordinator.Strain.HasLoss, in a request. Release 0.8 and earlier neither set nor read it.
+	HasLoss bool `json:",omitempty"`
 }
 
 type pingKind string
@@ -47,7 +50,7 @@ func (c *Cluster) receivePing(packet []byte) {
 	a.post(func() {
 		switch p.Kind {
 		case pingRequest:
-			if sender, answer := a.node.Pinged(p.From, p.Starved); answer {
+			if sender, answer := a.node.Pinged(p.From, coordinator.Strain{IsStarved: p.Starved, HasLoss: p.HasLoss}); answer {
 				c.sendPing(sender, ping{Kind: pingAnswer, SentAt: p.SentAt, Starved: p.Starved})
 			}
 		case pingAnswer:

@@ -49,7 +49,8 @@ func (a *agent) carryOutQuorum(r coordinator.Ready) {
 	}
 
 	for _, p := range r.Ping {
-		a.c.sendPing(p, ping{Kind: pingRequest, SentAt: a.turnBegan, Starved: a.node.IsStarved()})
+		strain := a.node.Strain()
+		a.c.sendPing(p, ping{Kind: pingRequest, SentAt: a.turnBegan, Starved: strain.IsStarved, HasLoss: strain.HasLoss})
 	}
 }
 

@@ -66,10 +66,10 @@ func (c *contact) resetClaimsTimer(now time.Duration) { c.claimsDueSince = now }
 func (c *contact) resetCheckTimer() { c.checkedAt = 0 }
 
 // notePing records that this node answers a ping. A starved peer may count the answer one time-out late.
-func (c *contact) notePing(isStarved bool, timeout, now time.Duration) {
+func (c *contact) notePing(s Strain, timeout, now time.Duration) {
 	c.contactAt = now
-	c.loss.notePingedBy(now)
-	if isStarved {
+	c.loss.notePingedBy(s, now)
+	if s.IsStarved {
 		c.noteAnswerCounts(now + timeout)
 	}
 }

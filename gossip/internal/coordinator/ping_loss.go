@@ -9,6 +9,9 @@ const (
 	lossPerAnswer = 4
 	lossLimit     = 54
 	maxLoss       = lossLimit * 3 / 2
+
+	// someLoss is low enough that each link has reached it when, under the same loss, any link reaches lossLimit.
+	someLoss = lossLimit / 4
 )
 
 // pingLoss estimates whether the link to a peer loses many packets. Time-outs do not show that: a connection over
@@ -16,18 +19,21 @@ const (
 type pingLoss struct {
 	level      int           // grows while the peer answers fewer than three of four pings, and shrinks otherwise
 	pingedByAt time.Duration // when the peer's last ping arrived
+	isShared   bool          // that ping had Strain.HasLoss
 }
 
 func (l *pingLoss) notePing() { l.level = min(l.level+lossPerPing, maxLoss) }
 
 func (l *pingLoss) noteAnswer() { l.level = max(l.level-lossPerAnswer, 0) }
 
-func (l *pingLoss) notePingedBy(now time.Duration) { l.pingedByAt = now }
+func (l *pingLoss) notePingedBy(s Strain, now time.Duration) {
+	l.pingedByAt, l.isShared = now, s.HasLoss
+}
 
 func (l *pingLoss) reset() { l.level = 0 }
 
-// isHigh reports whether the link loses many packets. It is false if none of the peer's own pings has arrived for a
-// time-out: the peer is then frozen or cut off, or a firewall passes only TCP.
-func (l *pingLoss) isHigh(timeout, now time.Duration) bool {
-	return l.level >= lossLimit && now-l.pingedByAt < timeout
+// reaches reports whether the link's losses are at the given level. It is false if none of the peer's own pings has
+// arrived for a time-out: the peer is then frozen or cut off, or a firewall passes only TCP.
+func (l *pingLoss) reaches(level int, timeout, now time.Duration) bool {
+	return l.level >= level && now-l.pingedByAt < timeout
 }

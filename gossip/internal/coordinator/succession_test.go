@@ -135,6 +135,8 @@ func TestNoNodeStepsBackForAFaultThatIsNotItsOwn(t *testing.T) {
 	for name, isLost := range map[string]func(s *netsplit, from, to *host) bool{
 		"only TCP passes":        func(*netsplit, *host, *host) bool { return true },
 		"a tenth of all is lost": func(s *netsplit, _, _ *host) bool { return s.IntN(10) == 0 },
+		"a fifth of all is lost": func(s *netsplit, _, _ *host) bool { return s.IntN(5) == 0 },
+		"a third of all is lost": func(s *netsplit, _, _ *host) bool { return s.IntN(3) == 0 },
 		"the third host is lossy": func(s *netsplit, from, to *host) bool {
 			return (from.number == 2 || to.number == 2) && s.IntN(2) == 0
 		},

@@ -466,10 +466,10 @@ func (p *process) answerCheck(from *process, askedAt time.Duration, dead string)
 
 // ping sends a packet to a node, which answers if it takes the sender for a member.
 func (p *process) ping(to Peer) {
-	askedAt, isStarved := p.w.now, p.node.IsStarved()
+	askedAt, strain := p.w.now, p.node.Strain()
 	p.sendPacket(to, func(q *process) {
-		if sender, answer := q.node.Pinged(p.name, isStarved); answer {
-			q.sendPacket(sender, func(*process) { p.node.PingAnswered(q.name, askedAt, isStarved) })
+		if sender, answer := q.node.Pinged(p.name, strain); answer {
+			q.sendPacket(sender, func(*process) { p.node.PingAnswered(q.name, askedAt, strain.IsStarved) })
 		}
 	})
 }
