@@ -23,6 +23,9 @@ const (
 	// burstTime is how recent manyInterruptions must be to count as an error. At a slower rhythm, the child
 	// works most of the time.
 	burstTime = 3 * time.Minute
+
+	// standbyReturnTime is how much later than the holder a standby may return from an outage of the server.
+	standbyReturnTime = 30 * time.Second
 )
 
 // interruptionProblem returns the problem of a running id whose holders keep losing the lease, or the zero value.
@@ -49,7 +52,8 @@ func interruptionProblem(id highlander.IDStatus, members []highlander.Member, no
 	case now.Sub(series[manyInterruptions-1].Time) < burstTime && !isScheduled(id):
 		p.Kind, p.Since, p.isEvent = InterruptedOften, series[len(series)-1].Time, false
 	}
-	if id.Holder.Next == "" && !isScheduled(id) { // this problem hides NoStandby
+	lacksStandby := id.Holder.Next == "" && now.Sub(id.Holder.Since) >= standbyReturnTime
+	if lacksStandby && !isScheduled(id) { // this problem hides NoStandby
 		p.cause += "; no other node would take over"
 	}
 	p.Detail = p.cause

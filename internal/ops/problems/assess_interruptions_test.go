@@ -24,6 +24,8 @@ func TestInterruptions(t *testing.T) {
 	afterDeaths.Holder.Since = minute(-7)
 	afterNetsplit := heldBy("b#1", ended(-5, "a#1", cut), ended(-11, "a#1", died))
 	afterNetsplit.History[1].OverlapSince = minute(-12)
+	alone := running("x", "b#1", "", onA(cut, -1, -2)...)
+	alone.Holder.Since = minute(-1)
 	members := []highlander.Member{{Node: "b#1", Since: minute(-60)}, {Node: "reconnected#1", Since: night.Add(-time.Second)}}
 
 	for name, c := range map[string]struct {
@@ -47,8 +49,12 @@ func TestInterruptions(t *testing.T) {
 			"interrupted repeatedly at 2027-03-01 03:11:00 UTC, last on a, which died, froze or was cut off; now on b",
 		},
 		"a child without a standby": {
-			running("x", "b#1", "", onA(cut, 0, -1)...),
-			"interrupted repeatedly at 2027-03-01 03:12:00 UTC, last on a, which could not reach the server; now on b; no other node would take over",
+			alone,
+			"interrupted repeatedly at 2027-03-01 03:11:00 UTC, last on a, which could not reach the server; now on b; no other node would take over",
+		},
+		"a holder that is back before its standbys": {
+			running("x", "a#1", "", onA(cut, 0, -1, -2)...),
+			"keeps being interrupted since 2027-03-01 03:10:00 UTC, last on a, which could not reach the server",
 		},
 		"a slow rhythm": {
 			heldBy("a#1", onA(cut, -9, -18, -27)...),
