@@ -14,9 +14,9 @@ import (
 const (
 	// outageNodes is how many nodes, each with a child of its own, go through an outage. Their
 	// starts are spread over outageStagger, so that it hits them at different points between
-	// two renewals.
+	// two renewals. That is the longest default renewal interval, which is etcd's.
 	outageNodes   = 12
-	outageStagger = 3 * time.Second
+	outageStagger = 5 * time.Second
 
 	outageStep    = 500 * time.Millisecond // the resolution of the figure
 	longestOutage = 30 * time.Second       // a child that outlasts it has found a way around the relay
