@@ -38,7 +38,7 @@ func embeddedSeedCount() uint64 {
 	if suite.Soak && !suite.Race {
 		return 300
 	}
-	return suite.Seeds() / 500
+	return (suite.Seeds() + 250) / 500
 }
 
 func TestDrawnStories(t *testing.T) { playSeeds(t, Draw, *seeds) }

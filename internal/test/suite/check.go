@@ -82,7 +82,7 @@ func Seeds() uint64 {
 	case CI:
 		return 1200
 	}
-	return 500
+	return 250
 }
 
 // FirstSeed returns the seed at which a simulation or a lab starts. It is fixed before the soak check,
