@@ -143,10 +143,10 @@ test-old-etcd:
 test-old-kubernetes:
 	$(call test-on,kubernetes,kubernetes-server,1.17.2,kube-apiserver)
 
-# The tests of groups start other servers, and the other two need TLS 1.2, which this build lacks.
+# The tests of groups start other servers, and the other three need TLS 1.2, which this build lacks.
 test-old-mysql: export HIGHLANDER_TEST_MYSQLD := mysqld
 test-old-mysql:
-	$(call test-on,mysql,mysql,5.7.20,mysqld) -skip '^Test(Galera|GroupReplication|TLS|ReplacedCredentialsAreUsed)$$'
+	$(call test-on,mysql,mysql,5.7.20,mysqld) -skip '^Test(Galera|GroupReplication|TLS|ReplacedCredentialsAreUsed|NativePasswordIsAnErrorInFIPSMode)$$'
 
 # pgx no longer supports PostgreSQL 14, so only this shows that it still works.
 test-old-postgres:
