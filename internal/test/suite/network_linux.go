@@ -1,10 +1,10 @@
 package suite
 
 import (
+	"os/exec"
 	"runtime"
+	"syscall"
 	"testing"
-
-	"golang.org/x/sys/unix"
 )
 
 // IsolateNetwork gives the calling goroutine, and the processes that it starts, a network with only a loopback
@@ -13,13 +13,6 @@ func IsolateNetwork(t testing.TB) {
 	t.Helper()
 	Need(t, "lab", nil)
 	runtime.LockOSThread() // never unlocked, so the thread ends with the goroutine
-	Need(t, "lab", unix.Unshare(unix.CLONE_NEWNET))
-
-	socket, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
-	Must(t, err)
-	defer func() { _ = unix.Close(socket) }()
-	loopback, err := unix.NewIfreq("lo")
-	Must(t, err)
-	loopback.SetUint16(unix.IFF_UP)
-	Must(t, unix.IoctlIfreq(socket, unix.SIOCSIFFLAGS, loopback))
+	Need(t, "lab", syscall.Unshare(syscall.CLONE_NEWNET))
+	Need(t, "ip", exec.CommandContext(t.Context(), "ip", "link", "set", "lo", "up").Run())
 }
