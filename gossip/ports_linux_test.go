@@ -205,7 +205,7 @@ func TestNodesThatAdvertiseTheSameAddressAreReported(t *testing.T) {
 		h.cfg.Advertise = a.Addr()
 		transport := h.listen()
 		joining.Go(func() {
-			if _, err := w.tryJoinAs(t.Context(), h.cfg, transport, h.cfg.Name, hosts[0].ip); err == nil {
+			if _, err := w.tryJoinAs(t.Context(), h.cfg.Meeting(), transport, h.cfg.Name, hosts[0].ip); err == nil {
 				t.Errorf("%s has joined", h.cfg.Name)
 			}
 		})
