@@ -74,10 +74,16 @@ var (
 		commands: v07.commands,
 		mixedOn:  v07.mixedOn,
 	}
+	v09 = &release{
+		name:     "0.9",
+		commit:   "b8d1f4abe753f105517c4a08d619bdecbb342813",
+		commands: v08.commands,
+		mixedOn:  v08.mixedOn,
+	}
 	current = &release{name: "current"}
 
 	// published are the supported releases, the oldest first. See docs/reference/compatibility.md.
-	published = []*release{v01, v02, v03, v04, v05, v06, v07, v08}
+	published = []*release{v01, v02, v03, v04, v05, v06, v07, v08, v09}
 )
 
 // publishedSince returns first and the published releases after it.
