@@ -18,6 +18,7 @@ const (
 	commitOf06 = "21e53e7d"
 	commitOf07 = "8ef03ea4"
 	commitOf08 = "01ea03cb"
+	commitOf09 = "b8d1f4ab"
 
 	onRedis = "HIGHLANDER_CLUSTER=redis://db:6379?ttl=6s"
 
@@ -38,6 +39,7 @@ func TestPackage(t *testing.T) {
 	buildPackage(t, "git archive "+commitOf06, "0.6.0", filepath.Join(dir, "shared", "released-0.6.deb"))
 	buildPackage(t, "git archive "+commitOf07, "0.7.0", filepath.Join(dir, "shared", "released-0.7.deb"))
 	buildPackage(t, "git archive "+commitOf08, "0.8.0", filepath.Join(dir, "shared", "released-0.8.deb"))
+	buildPackage(t, "git archive "+commitOf09, "0.9.0", filepath.Join(dir, "shared", "released-0.9.deb"))
 	buildPackage(t, "git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T -",
 		"1.0.0", filepath.Join(dir, "shared", "current.deb"))
 
@@ -53,6 +55,7 @@ func TestPackage(t *testing.T) {
 		{"one URL with 0.6", func(t *testing.T, a, b host) { testOneURL(t, a, b, "0.6") }},
 		{"one URL with 0.7", func(t *testing.T, a, b host) { testOneURL(t, a, b, "0.7") }},
 		{"one URL with 0.8", func(t *testing.T, a, b host) { testOneURL(t, a, b, "0.8") }},
+		{"one URL with 0.9", func(t *testing.T, a, b host) { testOneURL(t, a, b, "0.9") }},
 		{"first host", testFirstHost},
 		{"boot without the server", testBootWithoutServer},
 		{"crash loop", testCrashLoop},
