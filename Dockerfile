@@ -1,6 +1,6 @@
 # The image that "make dist" writes as an archive, built from a checkout instead:
 #
-#   docker build --tag localhost/highlander:v0.9.0 --build-arg VERSION=v0.9.0 .
+#   docker build --tag localhost/highlander:v0.10.0 --build-arg VERSION=v0.10.0 .
 #
 # It has the command and CA certificates, and no shell. See docs/install.md.
 # Only BuildKit sets BUILDPLATFORM and TARGETARCH. Without it, the image is for the engine's platform.

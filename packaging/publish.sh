@@ -2,7 +2,7 @@
 # Changes the module path of this checkout to one that you own, and prints the git commands
 # that publish it. Each release needs it, as the modules of the project require each other:
 #
-#	packaging/publish.sh example.com/highlander v0.9.0
+#	packaging/publish.sh example.com/highlander v0.10.0
 set -eu
 CDPATH='' cd -- "$(dirname -- "$0")/.."
 new=${1-} version=${2-}

@@ -1,6 +1,6 @@
 // Command image writes a container image as an archive, without a daemon or a registry:
 //
-//	image -name localhost/highlander:v0.9.0 -arch amd64 -o FILE PROGRAM [DIRECTORY...]
+//	image -name localhost/highlander:v0.10.0 -arch amd64 -o FILE PROGRAM [DIRECTORY...]
 //
 // The image has PROGRAM in /usr/bin as its entry point, Mozilla's CA certificates, and the contents
 // of each DIRECTORY. The same input gives the same bytes.
