@@ -12,6 +12,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
+	"highlander/internal/crontab/jobset"
 	"highlander/internal/ops/alarm"
 	"highlander/internal/ops/problems"
 	"highlander/internal/test/suite"
@@ -129,6 +130,7 @@ func TestNamesOfProblemsStay(t *testing.T) {
 		problems.ClosedPort: "closed port", problems.UnsafeQuorum: "unsafe quorum", problems.BadFolder: "bad state folder",
 		problems.NoSpareHost: "no spare host", problems.SkipsTicks: "keeps skipping ticks", problems.LongQueued: "queued too long",
 		problems.NotifyFails: "notify fails", problems.StaleCrontab: "stale crontab",
+		problems.InterruptedOften: "keeps being interrupted", problems.Interrupted: "interrupted repeatedly",
 	} {
 		if string(got) != want {
 			t.Errorf("the problem %q is now %q", want, got)
@@ -154,19 +156,32 @@ func TestHintOfFailingNotifyStays(t *testing.T) {
 	}
 }
 
+// With real processes, this hint needs a mount.
+func TestHintOfAStaleCrontabStays(t *testing.T) {
+	const hintOf09 = "crontab=&digest=bc462b&jobs=2&stale=true"
+	if got := (jobset.Copy{Jobs: 2, Digest: "bc462b", Stale: true}).Hint(); got != hintOf09 {
+		t.Errorf("the hint %q is now %q", hintOf09, got)
+	}
+	report := highlander.Report{Members: []highlander.Member{{Node: "a#1", Hint: hintOf09}}}
+	if got := problems.Assess(report, time.Now()).Problems; len(got) != 1 || got[0].Kind != problems.StaleCrontab {
+		t.Errorf("the problems are %+v", got)
+	}
+}
+
 // The command prints these types, but the fields appear only in states that take long to reach with
 // real processes. apidiff ignores their tags.
 func TestNamesOfRareFieldsStay(t *testing.T) {
 	now := time.Now()
 	text, err := json.Marshal(map[string]any{
-		"history": highlander.LeaseEnd{OverlapSince: now},
+		"history": highlander.LeaseEnd{OverlapSince: now, Server: "slow"},
 		"failure": highlander.Failure{LongestRun: time.Second, Stuck: true},
 		"member":  highlander.Member{Warnings: highlander.MemberWarnings{Port: "closed"}},
 		"job":     cron.Status{PausedByCrontab: true, PausedAt: now, ResumedAt: now, CrontabPausedAt: now, CrontabResumedAt: now, Queued: true},
 	})
 	must(t, err)
 	must(t, hasFields(string(text),
-		"history.overlap_since string", "failure.longest_run_ns float64", "failure.stuck bool", "member.warnings.port string",
+		"history.overlap_since string", "history.server string",
+		"failure.longest_run_ns float64", "failure.stuck bool", "member.warnings.port string",
 		"job.paused_by_crontab bool", "job.paused_at string", "job.resumed_at string",
 		"job.crontab_paused_at string", "job.crontab_resumed_at string", "job.queued bool",
 	))
