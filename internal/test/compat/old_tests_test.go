@@ -38,6 +38,13 @@ var corrections = map[*release][]correction{
 	},
 }
 
+// omittedFiles are the test files of a release that test an internal mechanism, and need not compile on this
+// checkout. A correction would not do, because it only keeps a test from running. No other file of the release may
+// use the declarations of an omitted file.
+var omittedFiles = map[*release][]string{
+	v09: {"store/stall_test.go"}, // hooks.Stall
+}
+
 // The API check compares only declarations, and a change of behaviour usually changes its tests too. So the
 // examples and external tests of a release stand in for the programs that were written against it.
 func TestTestsOfTheLastReleasePass(t *testing.T) {
@@ -53,6 +60,9 @@ func TestTestsOfTheLastReleasePass(t *testing.T) {
 	corrected, today := correctedTests(t, old), externalTests(t, checkout)
 	for dir, files := range externalTests(t, old.source(t)) {
 		t.Run(dir, func(t *testing.T) {
+			files := slices.DeleteFunc(files, func(file string) bool {
+				return slices.Contains(omittedFiles[old], filepath.Join(dir, filepath.Base(file)))
+			})
 			names := slices.DeleteFunc(testNames(t, files), func(name string) bool { return corrected[filepath.Join(dir, name)] })
 			cmd := exec.Command("go", "test", "-tags=ci", "-count=1", "-vet=off", "-overlay", writeOverlay(t, dir, today[dir], files),
 				"-run", "^("+strings.Join(names, "|")+")$", "./"+dir)
