@@ -57,7 +57,7 @@ func TestRenewalIntervalFollowsTheServer(t *testing.T) {
 	startHolders(s, 1, 0)
 	for _, test := range []struct{ commitTime, want time.Duration }{
 		{90 * time.Millisecond, DefaultRenewInterval(ttl)},
-		{199 * time.Millisecond, 2 * time.Second},
+		{199*time.Millisecond + s.actors[0].pace.distance, 2 * time.Second},
 		{2 * time.Second, slowestRenewInterval(ttl)},
 		{0, DefaultRenewInterval(ttl)},
 	} {
@@ -66,6 +66,16 @@ func TestRenewalIntervalFollowsTheServer(t *testing.T) {
 		if got := 7 * ttl / time.Duration(s.renewalsIn(7*ttl)); got != test.want {
 			t.Errorf("with commits of %v, a renewal is sent every %v, want %v", test.commitTime, got, test.want)
 		}
+	}
+}
+
+func TestDistanceDoesNotLengthenTheRenewalInterval(t *testing.T) {
+	s := newScript(t)
+	s.commitTime = 300 * time.Millisecond
+	startHolders(s, 1, 0)
+	s.advance(ttl)
+	if got := 7 * ttl / time.Duration(s.renewalsIn(7*ttl)); got != DefaultRenewInterval(ttl) {
+		t.Errorf("a renewal is sent every %v, want %v", got, DefaultRenewInterval(ttl))
 	}
 }
 
