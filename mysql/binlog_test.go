@@ -34,7 +34,7 @@ func TestARenewalIsAShortStatementInTheBinaryLog(t *testing.T) {
 		must(t, rows.Err())
 		return renewal != ""
 	})
-	if len(renewal) > 700 {
+	if len(renewal) > 720 {
 		t.Errorf("a renewal has %d bytes: %s", len(renewal), renewal)
 	}
 }

@@ -37,6 +37,8 @@ const (
 	errSubqueryRows           = 1242
 	errLoginDeniedNoPassword  = 1698
 	errReadOnlyTransaction    = 1792
+	errMustSetPassword        = 1820
+	errPasswordExpired        = 1862
 	errGroupConflict          = 3101
 	errInsecureTransport      = 3159
 )

@@ -16,9 +16,6 @@ import (
 )
 
 const (
-	// connLifetime lets the connections of Open follow a host name that has moved to another server.
-	connLifetime = 3 * time.Minute
-
 	// spareIdleTime is how long Open keeps an idle connection besides the reserved one. It spans two
 	// renewals on a slow server, each of which would cost a login otherwise.
 	spareIdleTime = 5 * time.Second
@@ -67,7 +64,7 @@ func New(db *sql.DB, table string, opts ...store.Option) (*store.Cluster, error)
 		return nil, err
 	}
 	s.pool = newPool(db, s, min(s.ttl, maxRefreshInterval))
-	return store.New(store.NewPoller(s, o.PollInterval), o)
+	return store.New(newStore(s, o), o)
 }
 
 // Open returns the cluster that a URL or a DSN of go-sql-driver/mysql names. The cluster has its
@@ -104,11 +101,10 @@ func Open(url string, opts ...store.Option) (*store.Cluster, error) {
 		return nil, err
 	}
 	db := sql.OpenDB(connector)
-	db.SetConnMaxLifetime(connLifetime)
 	db.SetConnMaxIdleTime(spareIdleTime)
-	s.pool, s.ownsDB = newPool(db, s, connLifetime), true
+	s.pool, s.ownsDB = newPool(db, s, 0), true
 	s.pool.logins.files = c.credentialFiles()
-	return store.New(store.NewPoller(s, o.PollInterval), o)
+	return store.New(newStore(s, o), o)
 }
 
 // newSource returns a source that has no pool yet.

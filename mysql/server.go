@@ -94,12 +94,18 @@ func (s *source) isSameServer(ctx context.Context, conn *sql.Conn) (bool, error)
 	if last == nil {
 		return true, nil
 	}
-	row, err := queryRow(ctx, conn, s.dialect.Load().identityColumns())
+	server, err := s.dialect.Load().identify(ctx, conn)
+	return server == *last, err
+}
+
+// identify returns the store.Snapshot.Server of a connection, or errReadOnly.
+func (d *dialect) identify(ctx context.Context, conn *sql.Conn) (string, error) {
+	row, err := queryRow(ctx, conn, d.identityColumns())
 	if err != nil {
-		return false, err
+		return "", err
 	}
 	id, err := parseIdentity(row)
-	return id.String() == *last, err
+	return id.String(), err
 }
 
 // parseState parses identityColumns followed by settingsColumns.

@@ -110,8 +110,8 @@ func (s *redisStore) keep(sub *subscription) {
 		if err := sub.awaitConfirmation(ctx); err != nil {
 			return markCause(err)
 		}
-		// A full server refuses the ping if the pool's only connection is still busy.
-		if err := sub.pool.ping(ctx, s.hash); !isFull(err) && !isClosed(err) {
+		// The ping logs in if the pool's only connection is still busy, and the server may refuse that.
+		if err := sub.pool.ping(ctx, s.hash); !isFull(err) && !isClosed(err) && !redis.IsAuthError(err) {
 			return markCause(err)
 		}
 		return nil

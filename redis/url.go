@@ -204,6 +204,10 @@ func (c *config) setClient(o *redis.Options) {
 	// CLIENT SETINFO and CLIENT MAINT_NOTIFICATIONS would need further rights. For the notifications,
 	// go-redis would also block on DNS in NewClient, and move connections without telling the locator.
 	o.DisableIdentity = true
-	o.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
+	o.MaintNotificationsConfig = withoutMaintenance()
 	c.client = *o
+}
+
+func withoutMaintenance() *maintnotifications.Config {
+	return &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
 }

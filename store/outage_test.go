@@ -1,9 +1,11 @@
 package store_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -78,4 +80,36 @@ func TestPauseAndUnreadableRecordAreLogged(t *testing.T) {
 			}
 		}
 	})
+}
+
+// switchingStore ends each watch after a few seconds, as a store does when it changes connections.
+type switchingStore struct {
+	store.Store
+	watchErr error
+	isSteady atomic.Bool // according to the last renewal
+}
+
+func (s *switchingStore) Watch(ctx context.Context, tell func(store.Changes)) error {
+	ctx, cancel := context.WithTimeout(ctx, 4*time.Second)
+	defer cancel()
+	_ = s.Store.Watch(ctx, tell) // it ends with ctx
+	return s.watchErr
+}
+
+func (s *switchingStore) Swap(ctx context.Context, records ...store.Record) error {
+	s.isSteady.Store(strings.Contains(records[0].Value, `"steady"`))
+	return s.Store.Swap(ctx, records...)
+}
+
+func TestOnlyAFailedWatchEndsASteadyConnection(t *testing.T) {
+	for _, err := range []error{nil, errors.New("connection reset")} {
+		inBubble(t, func(b *bubble) {
+			s := &switchingStore{Store: b.server.Open(), watchErr: err}
+			b.nodeWith("a", s).SetHint("idle")
+			time.Sleep(time.Minute)
+			if got := s.isSteady.Load(); got != (err == nil) {
+				b.Errorf("each watch returns %v; steady: %t", err, got)
+			}
+		})
+	}
 }

@@ -2,6 +2,7 @@ package redial_test
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"testing"
@@ -10,50 +11,32 @@ import (
 
 	"highlander/internal/base/retry"
 	"highlander/internal/connect/redial"
+	"highlander/internal/connect/servererr"
 	"highlander/internal/hooks"
 )
 
-// scene is a node whose connections are the names of their servers. Its times count from its first login.
+var errDenied = servererr.Deny(errors.New("wrong password"))
+
+// scene is a holder whose connections are the names of their servers.
 type scene struct {
 	*redial.Primary[string]
 	t     *testing.T
+	ctx   context.Context
 	start time.Time
-	conn  string // "" while there is none
 
 	mu     sync.Mutex
-	role   hooks.Role
-	stall  hooks.Stall
-	logins []time.Duration
+	logins int
 	closed []string
 }
 
-// route returns where a login leads that begins at the given time, and how it ends.
-type route func(ctx context.Context, at time.Duration) (string, outcome)
-
-// movesAt is a route on which logins end as given until they lead to the new server.
-func movesAt(move time.Duration, before outcome) route {
-	return func(_ context.Context, at time.Duration) (string, outcome) {
-		switch {
-		case at == 0:
-			return "old", outcome{}
-		case at < move:
-			return "old", before
-		}
-		return "new", outcome{}
-	}
-}
-
-// play calls test a second after the node has connected.
-func play(t *testing.T, role hooks.Role, r route, test func(*scene)) {
+func play(t *testing.T, login func(context.Context) (string, error), test func(*scene)) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &scene{t: t, start: time.Now(), role: role}
+		s := &scene{t: t, ctx: hooks.WithRole(t.Context(), func() hooks.Role { return hooks.Holding }), start: time.Now()}
 		s.Primary = redial.NewPrimary(func(ctx context.Context) (string, error) {
-			s.locked(func() { s.logins = append(s.logins, time.Since(s.start)) })
-			server, o := r(ctx, time.Since(s.start))
-			return server, o.request(ctx)
+			s.locked(func() { s.logins++ })
+			return login(ctx)
 		}, func(conn string) { s.locked(func() { s.closed = append(s.closed, conn) }) })
 		defer s.Close()
-		s.work(time.Second)
 		test(s)
 	})
 }
@@ -64,425 +47,195 @@ func (s *scene) locked(f func()) {
 	f()
 }
 
-func (s *scene) context() context.Context {
-	ctx := hooks.WithRole(s.t.Context(), func() (role hooks.Role) { s.locked(func() { role = s.role }); return role })
-	return hooks.WithStall(ctx, func() (stall hooks.Stall) { s.locked(func() { stall = s.stall }); return stall })
-}
-
 func (s *scene) timeOut(answersAfter time.Duration) {
-	s.Keep(s.conn, outcome{after: answersAfter}.request)
-	s.conn = ""
+	s.Keep("old", outcome{after: answersAfter}.request)
 }
 
-// work polls as a store does, and returns the servers that it has used.
-func (s *scene) work(d time.Duration) (used []string) {
-	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(250 * time.Millisecond) {
-		if s.conn != "" && s.IsOutdated(s.context()) {
-			s.timeOut(0)
+// connect retries as a store does.
+func (s *scene) connect() string {
+	for {
+		if conn, err := s.Connect(s.ctx); err == nil {
+			return conn
 		}
-		if s.conn == "" {
-			conn, err := s.Connect(s.context())
-			if err != nil {
-				continue
-			}
-			s.conn = conn
-		}
-		used = append(used, s.conn)
+		time.Sleep(250 * time.Millisecond)
 	}
+}
+
+func (s *scene) wantConn(want string, by time.Duration) {
+	s.t.Helper()
+	if conn := s.connect(); conn != want || time.Since(s.start) > by {
+		s.t.Errorf("got %q after %v, want %q within %v", conn, time.Since(s.start), want, by)
+	}
+}
+
+func (s *scene) wantClosed(want ...string) {
+	s.t.Helper()
 	synctest.Wait()
-	return slices.Compact(used)
+	s.locked(func() {
+		if !slices.Equal(s.closed, want) {
+			s.t.Errorf("%q are closed after %v, want %q", s.closed, time.Since(s.start), want)
+		}
+	})
 }
 
-func (s *scene) wantUse(d time.Duration, want ...string) {
-	s.t.Helper()
-	if used := s.work(d); !slices.Equal(used, want) {
-		s.t.Errorf("the node uses %q, want %q; logins: %v", used, want, s.logins)
+// queue is a pooler that admits each login, and has no place for it before free ends.
+func queue(free context.Context) func(context.Context) (string, error) {
+	return func(ctx context.Context) (string, error) {
+		var running sync.WaitGroup
+		defer running.Wait()
+		return redial.HedgeLogin(ctx, &running, func(ctx context.Context, p *redial.Progress) (string, error) {
+			for p.Admitted(time.Second); free.Err() == nil; {
+				if !retry.Sleep(ctx, 10*time.Millisecond) {
+					return "", ctx.Err()
+				}
+			}
+			return "new", nil
+		}, func(string) {})
 	}
 }
 
-func (s *scene) wantLogins(least, most int) {
-	s.t.Helper()
-	if later := s.logins[1:]; len(later) < least || len(later) > most {
-		s.t.Errorf("further logins at %v, want %d to %d", later, least, most)
-	}
-}
-
-func TestNodeGoesWhereItsNewestLoginGoes(t *testing.T) {
-	for name, before := range map[string]outcome{
-		"a proxy refuses":             {err: errDown},
-		"a login outlasts the stall":  {after: 6 * time.Second},
-		"a proxy holds and then ends": {6 * time.Second, errDown},
+// Rule Keep.
+func TestNodeGoesOnWithWhicheverConnectionAnswersFirst(t *testing.T) {
+	const rest = 2500 * time.Millisecond // of a stall after the time-out
+	for name, login := range map[string]func(context.Context) (string, error){
+		"a slow login":        outcome{after: rest + 2*time.Second}.login,
+		"a held login":        outcome{after: time.Hour}.login,
+		"a rotated password":  outcome{err: errDenied}.login,
+		"a full server":       outcome{err: errFull}.login,
+		"a proxy that closes": outcome{err: errDown}.login,
+		"a full pooler":       queue(context.Background()),
 	} {
 		t.Run(name, func(t *testing.T) {
-			play(t, hooks.Standby, movesAt(5*time.Second, before), func(s *scene) {
-				s.timeOut(2 * time.Second)
-				s.wantUse(10*time.Second, "new")
+			play(t, login, func(s *scene) {
+				s.timeOut(rest)
+				s.wantConn("old", rest+250*time.Millisecond)
 			})
 		})
 	}
-}
-
-func TestUnclaimedLoginIsNotTrusted(t *testing.T) {
-	play(t, hooks.Holding, movesAt(3*time.Second, outcome{after: 10 * time.Millisecond}), func(s *scene) {
-		s.timeOut(0)
-		ctx, cancel := context.WithTimeout(s.context(), time.Millisecond)
-		defer cancel()
-		_, _ = s.Connect(ctx) // it times out
-		time.Sleep(5 * time.Second)
-		s.wantUse(time.Second, "new")
+	play(t, outcome{after: time.Second}.login, func(s *scene) {
+		s.timeOut(rest)
+		s.wantConn("new", time.Second)
+		s.wantClosed("old")
 	})
 }
 
-func TestLoginToASlowServerIsRepeatedOnlyOnce(t *testing.T) {
-	play(t, hooks.Holding, movesAt(time.Hour, outcome{after: 5 * time.Second}), func(s *scene) {
-		s.timeOut(0)
-		s.wantUse(time.Minute, "old")
-		s.wantLogins(2, 2)
-	})
-}
-
-func TestSlowFirstLoginIsOnlyAStopgap(t *testing.T) {
-	play(t, hooks.Standby, func(_ context.Context, at time.Duration) (string, outcome) {
-		if at == 0 {
-			return "old", outcome{after: 3 * time.Second}
+func TestProbeMovesTheNodeOnlyIfItIsToldTo(t *testing.T) {
+	play(t, outcome{}.login, func(s *scene) {
+		for _, moves := range []bool{false, true} {
+			err := s.Probe(s.ctx, func(string) (bool, error) { return moves, nil })
+			if err != nil || s.HasMoved() != moves {
+				t.Errorf("Probe returns %v, and HasMoved %t; want %t", err, s.HasMoved(), moves)
+			}
+			s.wantClosed("new")
 		}
-		return "new", outcome{}
+
+		s.wantConn("new", 0)
+		s.timeOut(0) // the old watch ends only now
+		time.Sleep(time.Second)
+		if s.wantClosed("new", "old"); s.logins != 2 {
+			t.Errorf("%d logins, want 2", s.logins)
+		}
+	})
+}
+
+func TestProbeIsANewLogin(t *testing.T) {
+	play(t, func(ctx context.Context) (string, error) {
+		began := time.Now().Format(time.TimeOnly)
+		if !redial.NeedsNewConn(ctx) {
+			return "idle", nil
+		}
+		return began, outcome{after: 2 * time.Second}.request(ctx)
 	}, func(s *scene) {
-		s.wantUse(time.Minute, "old") // the server may be far away
-		s.locked(func() { s.stall.AreWritesFast = true })
-		s.work(time.Second)
-		s.wantUse(time.Second, "new")
-	})
-}
-
-func TestReplacementOfAStopgapDelaysNoRenewal(t *testing.T) {
-	distant := func(context.Context, time.Duration) (string, outcome) { return "far", outcome{after: 3 * time.Second} }
-	play(t, hooks.Holding, distant, func(s *scene) {
-		s.locked(func() { s.stall.AreWritesFast = true })
-		for !s.IsOutdated(s.context()) {
-			time.Sleep(time.Millisecond)
-			if synctest.Wait(); len(s.logins) == 2 {
-				time.Sleep(4600 * time.Millisecond) // until the next renewal
-			}
-			if !s.MayWrite(s.context()) {
-				s.t.Fatal("a renewal has to wait")
-			}
-		}
-		s.wantUse(time.Minute, "far")
-		s.wantLogins(1, 1)
-	})
-}
-
-func TestNodeOnAFullServerKeepsTrying(t *testing.T) {
-	play(t, hooks.Holding, movesAt(time.Minute, outcome{time.Second, errFull}), func(s *scene) {
 		s.timeOut(time.Second)
-		s.work(2 * time.Second)
-		for time.Since(s.start) < time.Minute {
-			if s.conn != "old" || s.IsOutdated(s.context()) {
-				s.t.Fatalf("the node waits for a login at %v", time.Since(s.start))
+		s.wantConn("old", time.Second)
+		want := time.Now().Format(time.TimeOnly)
+		_ = s.Probe(s.ctx, func(conn string) (bool, error) {
+			if conn != want {
+				t.Errorf("the probe has the connection %q, want %q", conn, want)
 			}
-			time.Sleep(250 * time.Millisecond)
-		}
-		s.work(7 * time.Second)
-		s.wantUse(time.Minute, "new")
-		s.wantLogins(10, 24)
+			return false, nil
+		})
 	})
 }
 
-func TestStopgapEndsWhenTheServerIsNoLongerFull(t *testing.T) {
-	full := movesAt(time.Hour, outcome{err: errFull})
-	play(t, hooks.Standby, func(ctx context.Context, at time.Duration) (string, outcome) {
-		if at > 2*time.Second {
-			return "", outcome{err: errDown}
+func TestProbeDelaysNoReconnect(t *testing.T) {
+	play(t, outcome{after: 2 * time.Second}.login, func(s *scene) {
+		probed := make(chan error)
+		go func() { probed <- s.Probe(s.ctx, func(string) (bool, error) { return false, nil }) }()
+		time.Sleep(time.Second)
+		if s.wantConn("new", 2*time.Second); <-probed == nil {
+			t.Error("the probe has not left its login to Connect")
 		}
-		return full(ctx, at)
-	}, func(s *scene) {
-		s.timeOut(0)
-		s.wantUse(11*time.Second, "old")
-		s.wantUse(time.Minute)
 	})
 }
 
-func TestOnlyAHolderStaysOnAServerThatMayBeFull(t *testing.T) {
-	for role, want := range map[hooks.Role][]string{hooks.Holding: {"old"}, hooks.Standby: nil} {
-		play(t, role, movesAt(time.Hour, outcome{err: errDown}), func(s *scene) {
-			s.MayBeFull = func(error) bool { return true }
-			s.timeOut(0)
-			s.wantUse(time.Minute, want...)
-			s.locked(func() { s.role = hooks.Standby })
-			s.wantUse(time.Minute)
+func TestProbeLeavesAFullPoolToTheProgram(t *testing.T) {
+	for _, isOwnPool := range []bool{false, true} {
+		play(t, queue(context.Background()), func(s *scene) {
+			s.IsPoolFull = func() bool { return isOwnPool }
+			if err := s.Probe(s.ctx, nil); servererr.CauseOf(err) != servererr.Full || time.Since(s.start) > time.Second {
+				t.Errorf("Probe returns %v after %v", err, time.Since(s.start))
+			}
 		})
 	}
 }
 
-func TestRefusalDoesNotOutlastTheNextStall(t *testing.T) {
-	play(t, hooks.Standby, movesAt(2*time.Second, outcome{err: errFull}), func(s *scene) {
-		s.timeOut(0)
-		s.wantUse(2*time.Second, "old")
-		s.locked(func() { s.stall.At = time.Now() })
-		s.wantUse(time.Second, "new")
-	})
-}
-
-func TestOverloadedServerGetsAPauseBetweenLogins(t *testing.T) {
-	play(t, hooks.Holding, movesAt(25*time.Second, outcome{after: 5 * time.Second}), func(s *scene) {
-		for time.Since(s.start) < 20*time.Second {
-			s.timeOut(time.Second)
-			s.wantUse(3*time.Second, "old")
+func TestLockCostsALoginOnlyEveryFewSeconds(t *testing.T) {
+	play(t, outcome{}.login, func(s *scene) {
+		for conn := s.connect(); time.Since(s.start) < 30*time.Second; conn = s.connect() {
+			_, _ = s.Call(s.ctx, conn, outcome{2 * time.Second, errLocked}.request)
 		}
-		s.wantLogins(2, 2)
-		s.wantUse(40*time.Second, "old", "new")
+		if s.logins != 6 {
+			t.Errorf("%d logins, want 6", s.logins)
+		}
 	})
 }
 
-// The slow logins may have waited for the end of a hang, just before the fail-over.
-func TestFirstPauseDoesNotDelayTheSearchForAPeer(t *testing.T) {
-	play(t, hooks.Holding, movesAt(11*time.Second, outcome{after: 5 * time.Second}), func(s *scene) {
-		s.timeOut(0)
-		s.wantUse(11*time.Second, "old")
-		s.locked(func() { s.stall = hooks.Stall{SuspectsFailOver: true} })
-		s.wantUse(6*time.Second, "old", "new")
-	})
-}
-
-func TestLastingOverloadGetsItsPauseAlthoughAPeerIsMissing(t *testing.T) {
-	play(t, hooks.Holding, movesAt(time.Hour, outcome{after: 5 * time.Second}), func(s *scene) {
-		s.timeOut(0)
-		s.locked(func() { s.stall = hooks.Stall{SuspectsFailOver: true} })
-		s.wantUse(55*time.Second, "old")
-		s.wantLogins(3, 3)
-	})
-}
-
-func TestHangEndsThePauseOfAnOverloadedServer(t *testing.T) {
-	play(t, hooks.Holding, movesAt(14*time.Second, outcome{after: 5 * time.Second}), func(s *scene) {
-		s.timeOut(0)
-		s.wantUse(11*time.Second, "old")
+func TestSlowLoginsAreNotRepeatedAfterEachTimeOut(t *testing.T) {
+	play(t, outcome{after: 3 * time.Second}.login, func(s *scene) {
+		s.connect()
+		s.connect()
 		s.timeOut(4 * time.Second)
-		s.wantUse(10*time.Second, "new")
+		if s.wantConn("old", 10*time.Second); s.logins != 2 {
+			t.Errorf("%d logins, want 2", s.logins)
+		}
 	})
 }
 
 func TestIdleConnectionOfAPoolIsTheLastResortOnAFullServer(t *testing.T) {
-	play(t, hooks.Holding, func(ctx context.Context, _ time.Duration) (string, outcome) {
+	play(t, func(ctx context.Context) (string, error) {
 		if redial.NeedsNewConn(ctx) {
-			return "", outcome{err: errFull}
+			return "", errFull
 		}
-		return "idle", outcome{}
+		return "idle", nil
 	}, func(s *scene) {
 		s.timeOut(time.Hour)
-		s.wantUse(14 * time.Second)
-		s.wantUse(3*time.Second, "idle")
+		if s.wantConn("idle", 17*time.Second); time.Since(s.start) < 15*time.Second {
+			t.Errorf("the kept connection was given up after %v", time.Since(s.start))
+		}
 	})
 }
 
-func TestStallThatOnlyTheNodeNoticesCausesOneLogin(t *testing.T) {
-	play(t, hooks.Standby, movesAt(time.Second, outcome{}), func(s *scene) {
-		s.locked(func() { s.stall.At = time.Now() })
-		s.wantUse(time.Minute, "new")
-		s.wantLogins(1, 1)
-	})
-}
-
-func TestRestingNodeLogsInBeforeItTakesAnID(t *testing.T) {
-	for rest, want := range map[time.Duration]string{30 * time.Second: "new", 2 * time.Minute: "old"} {
-		play(t, hooks.Resting, movesAt(time.Second, outcome{}), func(s *scene) {
-			s.timeOut(10 * time.Second)
-			s.wantUse(rest, "old") // the holders renew there
-			s.locked(func() { s.role = hooks.Standby })
-			if mayWrite := s.MayWrite(s.context()); mayWrite != (want == "old") {
-				s.t.Errorf("after %v: MayWrite is %t", rest, mayWrite)
-			}
-			s.wantUse(time.Second, want)
+func TestConnectionIsKeptUnlessALoginMayNeedItsPlace(t *testing.T) {
+	for _, login := range []outcome{{30 * time.Second, errFull}, {err: errDenied}} {
+		play(t, login.login, func(s *scene) {
+			s.timeOut(30 * time.Second)
+			s.wantConn("old", 31*time.Second)
 		})
 	}
 }
 
-func TestRestingNodeLooksForTheHoldersWithFewLogins(t *testing.T) {
-	play(t, hooks.Resting, movesAt(time.Minute, outcome{}), func(s *scene) {
-		s.locked(func() { s.stall = hooks.Stall{At: time.Now(), AreHoldersSilent: true} })
-		for time.Since(s.start) < 27*time.Second { // a login may follow 3 s later
-			s.timeOut(0)
-			s.work(2 * time.Second)
-		}
-		s.wantLogins(2, 5)
-	})
-	play(t, hooks.Resting, movesAt(time.Second, outcome{}), func(s *scene) {
-		s.locked(func() { s.stall = hooks.Stall{At: time.Now(), AreHoldersSilent: true} })
-		s.work(3 * time.Second)
-		s.wantUse(time.Hour, "new")
-		s.wantLogins(1, 1)
-	})
-}
-
-func TestKeptRequestEndsAfter15Seconds(t *testing.T) {
-	play(t, hooks.Holding, movesAt(time.Hour, outcome{err: errDown}), func(s *scene) {
-		s.timeOut(time.Hour)
-		for closed, wait := range []time.Duration{14 * time.Second, 2 * time.Second} {
-			if s.work(wait); len(s.closed) != closed {
-				s.t.Errorf("%q are closed after %v", s.closed, time.Since(s.start))
-			}
-		}
-	})
-}
-
-func TestConnectionIsKeptWhileTheWholeServerHangs(t *testing.T) {
-	play(t, hooks.Holding, movesAt(time.Hour, outcome{30 * time.Second, errFull}), func(s *scene) {
-		s.timeOut(30 * time.Second)
-		s.wantUse(31*time.Second, "old")
-	})
-}
-
-func TestKeptConnectionGivesUpItsPlaceAtAProxy(t *testing.T) {
+func TestSilentConnectionGivesUpItsPlaceAtAPooler(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		place := make(chan struct{}, 1)
-		primary := redial.NewPrimary(func(context.Context) (string, error) {
-			place <- struct{}{}
-			return "", nil
-		}, func(string) { <-place })
-		defer primary.Close()
-		conn, _ := primary.Connect(t.Context()) // no login fails
-		time.Sleep(time.Minute)
-
-		primary.Keep(conn, outcome{after: time.Second}.request)
-		start := time.Now()
-		if _, err := primary.Connect(t.Context()); err != nil || time.Since(start) > 2100*time.Millisecond {
-			t.Errorf("Connect returns %v after %v", err, time.Since(start))
-		}
-	})
-}
-
-func TestKeptConnectionGivesUpItsPlaceAtAPooler(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var running sync.WaitGroup
-		defer running.Wait()
 		occupied, free := context.WithCancel(t.Context())
 		defer free()
-		primary := redial.NewPrimary(func(ctx context.Context) (string, error) {
-			return redial.HedgeLogin(ctx, &running, func(_ context.Context, p *redial.Progress) (string, error) {
-				p.Admitted(time.Second)
-				retry.Sleep(occupied, time.Hour)
-				return "new", nil
-			}, func(string) {})
-		}, func(string) { free() })
+		primary := redial.NewPrimary(queue(occupied), func(string) { free() })
 		defer primary.Close()
 
 		primary.Keep("old", outcome{after: time.Hour}.request)
 		start := time.Now()
-		if conn, err := primary.Connect(t.Context()); conn != "new" || time.Since(start) > time.Second {
+		if conn, err := primary.Connect(t.Context()); conn != "new" || time.Since(start) > 4500*time.Millisecond {
 			t.Errorf("Connect returns %q, %v after %v", conn, err, time.Since(start))
 		}
-	})
-}
-
-func TestNodeLooksForAMissingPeer(t *testing.T) {
-	for name, tt := range map[string]struct {
-		login outcome
-		stall hooks.Stall
-		want  []string
-	}{
-		"logins lead to the old server at first": {outcome{}, hooks.Stall{SuspectsFailOver: true, AreWritesFast: true}, []string{"old", "new"}},
-		"logins fail at first":                   {outcome{err: errDown}, hooks.Stall{SuspectsFailOver: true, AreWritesFast: true}, []string{"old", "new"}},
-		"writes are slow":                        {outcome{}, hooks.Stall{SuspectsFailOver: true}, []string{"old", "new"}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			play(t, hooks.Holding, movesAt(20*time.Second, tt.login), func(s *scene) {
-				s.locked(func() { s.stall = tt.stall })
-				s.work(15 * time.Second)
-				s.wantUse(10*time.Second, tt.want...)
-				s.wantLogins(0, 10)
-			})
-		})
-	}
-}
-
-// A store that listens calls IsOutdated only when its watch reports something.
-func TestLoneStandbyFollowsWithinThreeRenewals(t *testing.T) {
-	for range 20 { // the pauses between logins are random
-		play(t, hooks.Standby, movesAt(11*time.Second, outcome{}), func(s *scene) {
-			time.Sleep(9 * time.Second)
-			s.locked(func() { s.stall = hooks.Stall{SuspectsFailOver: true, AreWritesFast: true} })
-			const poll, renewal = 250 * time.Millisecond, 3 * time.Second
-			for range 3 { // the first login is just too early
-				s.work(poll)
-				time.Sleep(renewal - poll)
-			}
-			s.wantUse(poll, "new")
-		})
-	}
-}
-
-func TestSlowSearchForAPeerDelaysNoRenewal(t *testing.T) {
-	play(t, hooks.Holding, movesAt(time.Hour, outcome{after: 3 * time.Second}), func(s *scene) {
-		s.locked(func() { s.stall = hooks.Stall{SuspectsFailOver: true, AreWritesFast: true} })
-		for range 30 {
-			if time.Sleep(time.Second); s.IsOutdated(s.context()) {
-				s.t.Fatalf("the node gives up its connection at %v", time.Since(s.start))
-			}
-		}
-		synctest.Wait()
-		s.wantLogins(1, 3)
-	})
-}
-
-func TestOnlyADistantHolderRenewsBeforeItRepeatsALogin(t *testing.T) {
-	for _, tt := range []struct {
-		role  hooks.Role
-		usual time.Duration
-		want  []string
-	}{
-		{hooks.Holding, 500 * time.Millisecond, []string{"old", "new"}},
-		{hooks.Holding, 50 * time.Millisecond, []string{"new"}},
-		{hooks.Standby, 500 * time.Millisecond, []string{"new"}},
-	} {
-		play(t, tt.role, func(ctx context.Context, at time.Duration) (string, outcome) {
-			server, o := movesAt(2*time.Second, outcome{after: 3 * time.Second})(ctx, at)
-			o.after += tt.usual
-			return server, o
-		}, func(s *scene) {
-			s.timeOut(3 * time.Second)
-			s.wantUse(7*time.Second, tt.want...)
-		})
-	}
-}
-
-func TestIdleConnectionOfAPoolIsOnlyAStopgap(t *testing.T) {
-	dial := movesAt(30*time.Second, outcome{err: errFull})
-	play(t, hooks.Holding, func(ctx context.Context, at time.Duration) (string, outcome) {
-		if redial.NeedsNewConn(ctx) {
-			return dial(ctx, at)
-		}
-		return "idle", outcome{}
-	}, func(s *scene) {
-		s.timeOut(time.Hour)
-		s.wantUse(40*time.Second, "idle", "new")
-	})
-}
-
-func TestRefusalOfARestingNodeAllowsNoLease(t *testing.T) {
-	play(t, hooks.Standby, movesAt(5*time.Second, outcome{err: errFull}), func(s *scene) {
-		s.locked(func() { s.role, s.stall = hooks.Resting, hooks.Stall{At: time.Now(), AreHoldersSilent: true} })
-		s.wantUse(3*time.Second, "old")
-		s.wantLogins(1, 1)
-		s.locked(func() { s.role = hooks.Standby })
-		if s.MayWrite(s.context()) {
-			s.t.Error("the node may write without another login")
-		}
-	})
-}
-
-func TestStopgapEndsAfterThePauseOfAnOverloadedServer(t *testing.T) {
-	slow := movesAt(time.Hour, outcome{after: 5 * time.Second})
-	play(t, hooks.Standby, func(ctx context.Context, at time.Duration) (string, outcome) {
-		if at > 12*time.Second {
-			return "", outcome{err: errDown}
-		}
-		return slow(ctx, at)
-	}, func(s *scene) {
-		s.timeOut(0)
-		s.wantUse(11*time.Second, "old")
-		s.timeOut(0)
-		s.wantUse(time.Minute, "old")
-		s.wantUse(time.Minute)
 	})
 }

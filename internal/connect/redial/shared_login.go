@@ -18,6 +18,7 @@ type SharedLogin[C any] struct {
 	login   func(context.Context) (C, error)
 	discard func(C)
 	running sync.WaitGroup
+	turn    sync.Mutex // a cancelled login may not have returned yet
 
 	mu   sync.Mutex
 	last *pendingLogin[C] // nil before the first login
@@ -63,7 +64,9 @@ func (l *SharedLogin[C]) joinOrStart(ctx context.Context) *pendingLogin[C] {
 
 func (l *SharedLogin[C]) run(p *pendingLogin[C]) {
 	defer p.cancel()
+	l.turn.Lock()
 	conn, err := l.login(p.ctx)
+	l.turn.Unlock()
 	wait := unclaimedConnTime
 	if err != nil {
 		wait = unclaimedErrorTime

@@ -18,6 +18,9 @@ type census struct {
 	// Nodes rest only while it is zero.
 	withoutRest int
 
+	// withoutProbes is the number of live sessions without sessionValue.Probes.
+	withoutProbes int
+
 	// peerChanges lists the nodes that have become peers (true) or stopped being peers (false) since the last
 	// takePeerChanges. A node whose two changes cancel out is omitted.
 	peerChanges map[string]bool
@@ -45,6 +48,9 @@ func (c *census) count(value sessionValue, delta int) {
 	}
 	if value.Node != "" && value.Crowd.TTL == 0 {
 		c.withoutRest += delta
+	}
+	if value.Node != "" && !value.Probes {
+		c.withoutProbes += delta
 	}
 }
 

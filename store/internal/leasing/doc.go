@@ -31,6 +31,7 @@
 //   - pause: a period in which no lease begins, so that holders can restore lost records.
 //   - roll call: a pause after the server may have lost writes. It ends early once every node has answered
 //     that its records are intact.
+//   - probe: a login beside the store's connection, which shows whether new connections reach another primary.
 //   - ride out: to keep leases during an outage without confirmed renewals. This is opt-in.
 //   - frozen: a process that is alive but does not run, for example because it is suspended.
 //   - crowd: a cluster of more than 12 nodes. Its nodes rest, which means that they renew rarely, while they
@@ -84,6 +85,10 @@
 //   - recovery: when the last outage ended, and how long other nodes may need to reconnect
 //   - connection: whether this node alone keeps losing the server, and so is sick
 //   - watch: when to restart a silent watch
+//   - location: which server this node is on, and its move to a new primary
+//   - outage: when this node's requests last failed
+//   - prober: this node's last probe, and when the next may begin
+//   - absentees: the nodes that may have gone to a new primary
 //   - sessionTable: all known sessions, and totals such as the longest TTL and the size of the cluster
 //   - provedDeaths: the other nodes on this host that are proved to be dead
 //   - idTable: an idState for each known id, with its checkpoints

@@ -96,8 +96,8 @@ func (h holding) markIdle(id *idState, at Instant) plan {
 }
 
 // released returns the value that releases an id. The new holder is the heir if toHeir is true, or else this
-// node if it has another waiting claim. In all other cases the id is left without a holder.
-func (h holding) released(id *idState, toHeir bool) idValue {
+// node if it wants the id again. In all other cases the id is left without a holder.
+func (h holding) released(id *idState, toHeir, wants bool) idValue {
 	value := h.vacated(id)
 	switch {
 	case toHeir:
@@ -105,7 +105,7 @@ func (h holding) released(id *idState, toHeir bool) idValue {
 		value.Meta = id.HeirMeta
 		value.HolderRank = id.HeirRank
 		value.HolderRank.Last, value.HolderRank.Failed = false, false
-	case len(id.waiting) > 0:
+	case wants:
 		value = h.heldFor(id.waiting[0])
 	}
 

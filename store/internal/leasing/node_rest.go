@@ -30,14 +30,6 @@ type awakeRenewal struct {
 	at      Instant  // without a session, when the first snapshot arrived
 }
 
-// HoldersSilence reports whether no holder or heir has renewed for longer than any of them would wait. The
-// silence is overdue unless the last one that renewed has given up its ids since.
-func (n *Node) HoldersSilence() (areSilent, areOverdue bool) {
-	last := n.lastAwake
-	areSilent = n.now.Sub(last.at) >= idleWatchTimeout(n.config.TTL)
-	return areSilent, areSilent && last.session != nil && last.session.isNamed()
-}
-
 // restEndsAt returns when this node's next renewal is due. It is called only while the node's stored session
 // announces a rest.
 func (n *Node) restEndsAt() Instant {
@@ -76,6 +68,7 @@ func (n *Node) restEndsAt() Instant {
 func (n *Node) noteRenewalOfOther() {
 	if _, isUnconfirmed := n.validity.awaitsRenewal(); n.IsResting() && !isUnconfirmed {
 		n.recovery.noteRenewal(n.now)
+		n.outage.noteRenewal(n.now)
 		n.ready.Renewed = true
 	}
 }

@@ -19,6 +19,7 @@ var (
 	excuseClock    = suite.NewExcuse("forgotten token")
 	excuseNoCopy   = suite.NewExcuse("no copy within reach")
 	excuseOldChain = suite.NewExcuse("restored checkpoint")
+	excuseUnfenced = suite.NewExcuse("no sign of a fail-over")
 )
 
 // loss says how a record has been lost since a node last wrote its newest value.
@@ -46,6 +47,12 @@ func (p *process) excusesLateStop(c *claim, end Instant) bool {
 
 // excusesOverlap reports whether p and q may both have a lease of id.
 func (w *world) excusesOverlap(id string, p, q *process) bool {
+	if w.site != nil {
+		isNewcomer := func(p, holder *process) bool {
+			return p.host == lateHost && holder.own.count > 1 && holder.link.on == p.link.on
+		}
+		return excuseUnfenced.If(!w.hasSignOfFailOver()) || excuseNewcomer.If(isNewcomer(p, q) || isNewcomer(q, p))
+	}
 	ridesAlone := func(p *process) bool {
 		l := p.leases[id]
 		return l.extended && p.isolatedUntil > l.renewedAt
@@ -54,6 +61,31 @@ func (w *world) excusesOverlap(id string, p, q *process) bool {
 		return blind.excuse.Use()
 	}
 	return excuseRider.If(ridesAlone(p) || ridesAlone(q))
+}
+
+// excusesLowToken reports whether a lease may begin with a token that is not the id's highest.
+func (w *world) excusesLowToken(id string, token uint64) bool {
+	if w.site != nil { // the two servers do not know each other's tokens, which then come from clocks
+		return excuseClock.If(w.site.pioneer != nil)
+	}
+	blind := w.blind[id]
+	return token <= blind.token && blind.excuse.Use()
+}
+
+// hasSignOfFailOver reports whether the nodes on the former primary could know of the fail-over when the first node
+// reached the new primary. A sign is that node's announcement. After an outage, it is also where their logins lead,
+// or that their logins fail while that node is missing.
+func (w *world) hasSignOfFailOver() bool {
+	s := w.site
+	if s.pioneerProbed {
+		return true
+	}
+	isAfterOutage := s.wakeAt-faultAt > worldTTL/2
+	return isAfterOutage && !slices.ContainsFunc(w.nodes, func(p *process) bool {
+		l := p.link
+		fails := l.fault != loginWorks && l.faultUntil > s.moveAt
+		return l.lag > 0 || fails && (l.fault == loginFull || !s.pioneerIsPeer)
+	})
 }
 
 // blindTake is the take of an id by a node that could not know of its latest lease.

@@ -50,6 +50,7 @@ type world struct {
 	trace *trace
 	aimed bool // see world_aim_test.go
 	burst burst
+	site  *site // nil unless there are two servers: see world_site_test.go
 
 	now, calm time.Duration // true time; when the faults end
 	events    events
@@ -115,6 +116,7 @@ type process struct {
 	sawSetBackOn   int               // the last primary on which it saw a beat go back
 	savesSeen      map[string]save   // by key, the newest save that its watch has reported
 	wasResting     bool
+	link           *link // nil without a site
 
 	writesWaitUntil time.Duration // its writes do not arrive before this time
 	wokeAt          time.Duration // from its last freeze
@@ -178,7 +180,7 @@ func (w *world) boot(host string, start int) *process {
 		primary: -1, first: -1, leases: map[string]*worldLease{}, seen: map[string]uint64{}, sawKey: map[string]bool{}, beats: map[string]uint64{},
 		savesSeen: map[string]save{}, host: host, starts: start}
 	ttl := worldTTL
-	if w.hand == 0 && w.rideOut == 0 && w.IntN(2) == 0 {
+	if w.hand == 0 && w.rideOut == 0 && w.site == nil && w.IntN(2) == 0 {
 		ttl /= 2
 	}
 	name := fmt.Sprint(host, start)
@@ -189,6 +191,14 @@ func (w *world) boot(host string, start int) *process {
 	p.Node = New(Config{Name: name, Key: name, TTL: ttl, RideOut: w.rideOut, CrowdSize: w.crowd}, p.clock(w.now), time.Unix(1e9, 0).Add(w.now+w.upTo(maxClockOffset)))
 	w.nodes = append(w.nodes, p)
 	w.say(p, "starts")
+	if w.site != nil {
+		p.link = &link{}
+		w.listen(p)
+		for _, id := range w.ids {
+			w.input(p, 0, func() { w.acquire(p, id) })
+		}
+		return p
+	}
 	w.listen(p)
 	for _, id := range w.ids {
 		for range w.IntN(2) {
@@ -248,6 +258,10 @@ func (w *world) hinderIfLate(p *process, takes time.Duration) time.Duration {
 
 // acquire has p wait for an id, with a child that may take its time to stop.
 func (w *world) acquire(p *process, id string) {
+	if w.site != nil {
+		p.Acquire(Want{Placement: highlander.Placement{Spread: true}, ID: id, StopWithin: siteStopWithin})
+		return
+	}
 	p.Acquire(Want{Placement: w.placement(), ID: id, Meta: []string{"", "meta"}[w.IntN(2)], StopWithin: w.upTo(MaxStopWithin(p.config.TTL))})
 }
 
@@ -309,6 +323,10 @@ func (w *world) step(p *process) {
 		}
 		if do.WatchTimedOut > 0 {
 			w.listen(p)
+		}
+		if w.site != nil {
+			w.site.stops += len(lost)
+			w.followPrimary(p, do)
 		}
 		for _, c := range lost {
 			w.say(p, "loses", c.ID)
@@ -449,7 +467,7 @@ func (w *world) granted(p *process, c *claim) {
 	id := c.id
 	w.leases++
 	w.say(p, "has", id.name, "with token", c.token)
-	if blind := w.blind[id.name]; c.token <= w.top[id.name] && (c.token > blind.token || !blind.excuse.Use()) {
+	if c.token <= w.top[id.name] && !w.excusesLowToken(id.name, c.token) {
 		w.breaks(ruleTokens, id.name, " has had token ", w.top[id.name])
 	}
 	w.top[id.name] = max(w.top[id.name], c.token)
@@ -471,7 +489,7 @@ func (w *world) returns(p *process, c *claim, after time.Duration) {
 			w.say(p, "has stopped", c.ID)
 		}
 		p.Release(c.number)
-		if c.stopping && c.lostAt > p.clock(w.calm) { // a late effect of the faults, and it may be the only claim
+		if c.stopping && c.lostAt > p.clock(w.calm) || w.site != nil { // a late effect of the faults, and it may be the only claim
 			w.acquire(p, c.ID)
 		}
 	})
@@ -545,6 +563,10 @@ func (w *world) look() {
 // send has the server write r, if what is stored has its revision, and if it is the server that p knows. A store
 // cannot tell a restored backup from the server that it knows.
 func (w *world) send(p *process, r Record) {
+	if w.site != nil {
+		w.sendOnLink(p, r)
+		return
+	}
 	primary := p.primary
 	if p.mute || w.down || w.now < w.calm && w.Float64() < w.lost {
 		p.hinder(w.now + writeTimeout(p.config.TTL))
@@ -654,6 +676,10 @@ func (w *world) loseWrites(longest time.Duration, cause loss) {
 
 // listen begins a watch of p in place of the old one.
 func (w *world) listen(p *process) {
+	if w.site != nil {
+		w.reconnect(p)
+		return
+	}
 	p.watch++
 	p.watchHangs, p.news = true, 0
 	watch := p.watch

@@ -1,0 +1,62 @@
+package mysql
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+
+	"highlander/internal/hooks"
+	"highlander/store"
+)
+
+// mysqlStore implements store.Store and [hooks.Prober].
+type mysqlStore struct {
+	*store.Poller
+	source *source
+}
+
+func newStore(s *source, o store.Options) mysqlStore {
+	return mysqlStore{store.NewPoller(s, o.PollInterval), s}
+}
+
+// Server returns "" for the member of a group, which refuses writes once it has left the group. It does so too for a
+// pool without a reserved connection, in which the node has no connection to move.
+func (m mysqlStore) Server() string {
+	server, pool := m.source.lastServer.Load(), m.source.pool
+	if server == nil || pool.pinned.Load() || !pool.mayReserve() {
+		return ""
+	}
+	return *server
+}
+
+func (m mysqlStore) Credential(context.Context) string { return m.source.pool.logins.readFiles() }
+
+func (m mysqlStore) Probe(ctx context.Context, key string, moveTo func(hooks.Answer) bool) error {
+	return m.source.explain(m.source.pool.primary.Probe(ctx, func(conn *sql.Conn) (bool, error) {
+		answer, err := m.ask(ctx, conn, key)
+		return err == nil && moveTo(answer), markCause(err)
+	}))
+}
+
+func (m mysqlStore) ask(ctx context.Context, conn *sql.Conn, key string) (answer hooks.Answer, err error) {
+	ctx, cancel := context.WithTimeout(ctx, m.source.ttl)
+	defer cancel()
+
+	// A new primary may be another release, or another product.
+	d, err := detectDialect(ctx, conn)
+	if err == nil {
+		answer.Server, err = d.identify(ctx, conn)
+	}
+	if err != nil {
+		return answer, err
+	}
+
+	rows, err := queryRows(ctx, conn, fmt.Sprintf("select %s value from %v where record_key = %s limit 1", d.readHint, m.source.table, literal(key)))
+	if len(rows) > 0 {
+		answer.Value = rows[0][0]
+	}
+	if isMissingTable(err) {
+		return answer, nil
+	}
+	return answer, err
+}

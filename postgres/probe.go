@@ -1,0 +1,58 @@
+package postgres
+
+import (
+	"context"
+
+	"highlander/internal/hooks"
+	"highlander/internal/stores/sqlstore"
+)
+
+// prober implements [hooks.Prober].
+type prober struct {
+	table     *table
+	conns     *connections
+	connector *connector // nil for a pool of database/sql
+}
+
+func (p prober) Server() string {
+	server, _ := p.table.server.Load().(string)
+	return server
+}
+
+func (p prober) Credential(ctx context.Context) (passwords string) {
+	if p.connector == nil {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, sqlstore.LoginTimeout)
+	defer cancel()
+	hosts, _ := p.connector.config(ctx) // the login reports an error
+	for _, host := range hosts {
+		passwords += host.User + ":" + host.Password + "\n"
+	}
+	return passwords
+}
+
+func (p prober) Probe(ctx context.Context, key string, moveTo func(hooks.Answer) bool) error {
+	return explain(p.conns.primary.Probe(ctx, func(c conn) (bool, error) {
+		answer, err := p.ask(ctx, c, key)
+		return err == nil && moveTo(answer), markCause(err)
+	}))
+}
+
+func (p prober) ask(ctx context.Context, c conn, key string) (answer hooks.Answer, err error) {
+	ctx, cancel := context.WithTimeout(ctx, p.table.ttl)
+	defer cancel()
+	server, err := c.query(ctx, p.table.sql("select case current_setting('transaction_read_only') when 'off' then $identity else 'standby' end"))
+	if answer.Server = string(server); answer.Server == "standby" {
+		return answer, errStandby
+	}
+	if answer.Server == "" { // there is no table, or the query has failed
+		return answer, err
+	}
+
+	value, err := c.query(ctx, p.table.sql("select coalesce(max(value), '') from $schema.records where key = $key", "$key", quote(key)))
+	if answer.Value = string(value); isMissing(err) {
+		return answer, nil
+	}
+	return answer, err
+}

@@ -1,0 +1,55 @@
+package leasing
+
+import "time"
+
+// followTime is how long a node tries to follow a peer that has announced a move. Its own name for the server may
+// be stale for that long. The limit lets the work resume if that peer has gone astray.
+const followTime = 2 * time.Minute
+
+// absentees tracks the nodes that may have gone to a new primary without this node (rule Stay together).
+type absentees struct {
+	// awaited contains, by name, the nodes that were renewing when an outage began, until they have come back. The
+	// value is a copy of the node's session at its last renewal, because the record may be deleted.
+	awaited map[string]session
+
+	mover       string  // the first node that has announced a move, or ""
+	movedAt     Instant // when it did so
+	followUntil Instant // zero without a mover
+
+	isLeftBehind bool // this node runs no child
+}
+
+func (a *absentees) await(s *session) {
+	if a.awaited == nil {
+		a.awaited = map[string]session{}
+	}
+	a.awaited[s.Node] = *s
+}
+
+// noteRenewal records a renewal or the clean end of another node's session. isBack is false if the renewal may have
+// been sent before the outage ended: its node may have left since.
+func (a *absentees) noteRenewal(s *session, isBack bool, now Instant) {
+	if _, isAwaited := a.awaited[s.Node]; isBack || s.Closed || s.announcesRest() {
+		delete(a.awaited, s.Node)
+	} else if isAwaited {
+		a.await(s)
+	}
+
+	switch {
+	case s.Moving && now >= a.followUntil:
+		a.mover, a.movedAt, a.followUntil = s.Node, now, now.Add(followTime)
+	case !s.Moving && s.Node == a.mover:
+		a.mover, a.followUntil = "", 0
+	}
+}
+
+func (a *absentees) stopAwaiting() { a.awaited = nil }
+
+// noteNewServer forgets the nodes of the previous server. A roll call waits for them.
+func (a *absentees) noteNewServer() { *a = absentees{isLeftBehind: a.isLeftBehind} }
+
+// setLeftBehind reports whether the verdict has changed.
+func (a *absentees) setLeftBehind(isLeftBehind bool) (changed bool) {
+	changed, a.isLeftBehind = isLeftBehind != a.isLeftBehind, isLeftBehind
+	return changed
+}

@@ -1,0 +1,146 @@
+package leasing
+
+import "time"
+
+const (
+	// failOverTime is how long after an outage a fail-over may still follow from it.
+	failOverTime = 30 * time.Second
+
+	// routineInterval is the longest time between the probes of a holder that suspects nothing.
+	routineInterval = time.Minute
+
+	// answerLifetime is how long the answer to a probe lets leases begin.
+	answerLifetime = time.Second
+)
+
+// Probe asks the driver to log in beside the store's connection, and to call [Node.HandleProbe] with the result.
+type Probe struct {
+	Key string // of the record to read through the new connection
+
+	// Denied, if not zero, is a credential with which the driver must not log in. If the store's credential is
+	// still the same, the result is ProbeDenied.
+	Denied Credential
+}
+
+// Credential is a digest of the password with which a store logs in.
+type Credential [32]byte
+
+// ProbeOutcome says how a probe has ended.
+type ProbeOutcome int
+
+// The outcomes.
+const (
+	ProbeFailed   ProbeOutcome = iota // the login has failed, or has reached a replica
+	ProbeDenied                       // the server has rejected the credential
+	ProbeBusy                         // the server is full or slow, which is no sign of a fail-over
+	ProbeAnswered                     // a writable server has answered
+)
+
+// ProbeResult is the result of a [Probe].
+type ProbeResult struct {
+	Outcome    ProbeOutcome
+	Credential Credential
+	Server     string // who has answered, in the form of Changes.Server
+	Session    Record // the record of Probe.Key on that server
+}
+
+// prober tracks this node's probes. At most one runs at a time.
+type prober struct {
+	ttl time.Duration
+
+	// The latest probe. Before the first one, the times are those of the node's start, when it logged in too.
+	beganAt, endedAt Instant // endedAt is Never while the probe runs
+	beat             uint64  // of this node's last confirmed renewal at beganAt
+	hasFailed        bool    // while a probe runs, this describes the probe before it
+
+	// The durations of the last two probes. A single slow probe may only have waited for the end of a stall.
+	took, tookBefore time.Duration
+
+	awaitedUntil Instant // a lease waits for a probe until then (rule Ask first)
+
+	// denied is zero unless the server has rejected that credential, in the last probe. Each denial can lock the
+	// account. So only a probe that a lease depends on tries the credential again, and not before retryAt.
+	denied  Credential
+	retryAt Instant
+}
+
+func (p *prober) isRunning() bool { return p.endedAt == Never }
+
+// begin returns a new probe. self is nil if this node has no session.
+func (p *prober) begin(self *session, isNeeded bool, now Instant) *Probe {
+	p.beganAt, p.endedAt = now, Never
+	probe := &Probe{Key: SessionPrefix + "none", Denied: p.denied}
+	if self != nil {
+		probe.Key, p.beat = self.key, self.Beat
+	}
+	if isNeeded && now >= p.retryAt {
+		probe.Denied, p.denied = Credential{}, Credential{}
+	}
+	return probe
+}
+
+func (p *prober) end(r ProbeResult, hasFailed bool, now Instant) {
+	p.endedAt, p.hasFailed, p.awaitedUntil = now, hasFailed, 0
+	p.took, p.tookBefore = now.Sub(p.beganAt), p.took
+	if r.Outcome != ProbeDenied {
+		p.denied = Credential{}
+	} else if r.Credential != p.denied {
+		p.denied, p.retryAt = r.Credential, now.Add(patience(p.ttl))
+	}
+}
+
+func (p *prober) await(until Instant) { p.awaitedUntil = until }
+
+// hasAnswered reports whether a probe that began after the given time has just found no other primary.
+func (p *prober) hasAnswered(after, now Instant) bool {
+	return p.beganAt >= after && !p.isRunning() && !p.hasFailed && now.Sub(p.endedAt) < answerLifetime
+}
+
+// failsAt returns from when this node counts as unable to log in, judging by the probes since the given time. A
+// probe that is still unanswered after patience counts as failed.
+func (p *prober) failsAt(since Instant, patience time.Duration) Instant {
+	switch {
+	case p.hasFailed && p.beganAt >= since:
+		return since
+	case p.isRunning():
+		return max(p.beganAt, since).Add(patience)
+	}
+	return Never
+}
+
+// nextAt returns when the next probe may begin, given the wanted pause. The pause is longer after slow probes,
+// so that logins cannot keep a server overloaded.
+func (p *prober) nextAt(pause time.Duration) Instant {
+	return p.endedAt.Add(max(pause, min(2*p.took, 2*p.tookBefore, routineInterval)))
+}
+
+// probeInterval returns the time between the probes of a node that suspects a fail-over. It must leave time to
+// move before a node on the new primary has waited for a TTL.
+func probeInterval(ttl time.Duration) time.Duration { return min(ttl*5/12, 5*time.Second) }
+
+// outage is the latest period in which this node's requests have failed or timed out.
+type outage struct {
+	isOn      bool    // no renewal has been confirmed since failedAt
+	failedAt  Instant // of the latest failure; zero if there was none
+	changedAt Instant // when isOn last changed
+}
+
+func (o *outage) noteFailure(now Instant) {
+	if o.failedAt = now; !o.isOn {
+		o.isOn, o.changedAt = true, now
+	}
+}
+
+func (o *outage) noteRenewal(now Instant) {
+	if o.isOn {
+		o.isOn, o.changedAt = false, now
+	}
+}
+
+// after returns the instant d after the outage, or zero if there was no outage.
+func (o *outage) after(d time.Duration) Instant {
+	if o.failedAt == 0 {
+		return 0
+	}
+	return max(o.failedAt, o.changedAt).Add(d)
+}

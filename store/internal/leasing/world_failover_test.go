@@ -1,0 +1,261 @@
+package leasing
+
+import (
+	"fmt"
+	"maps"
+	"runtime/debug"
+	"slices"
+	"testing"
+	"time"
+
+	"highlander/internal/test/suite"
+)
+
+var (
+	ruleLeavesFormer = suite.Rule{Kind: suite.Safety, Name: "a former primary is left"}
+	ruleNoWayBack    = suite.Rule{Kind: suite.Safety, Name: "a stale name leads no node back"}
+	ruleNoStop       = suite.Rule{Kind: suite.Waits, Name: "a short stall stops no child"}
+	ruleNoMove       = suite.Rule{Kind: suite.Waits, Name: "no move without a fail-over"}
+)
+
+const (
+	// faultAt is when the faults of a site begin. Its nodes have settled by then.
+	faultAt = 30 * time.Second
+
+	// leaveWithin is how soon after its logins reach the new primary a node must be there.
+	leaveWithin = 90 * time.Second
+
+	// siteStopWithin is the default time to stop, with which a child outlasts longestStall.
+	siteStopWithin = 5 * time.Second
+	longestStall   = 5 * time.Second
+
+	forEver = time.Hour
+
+	// lateHost starts a node after the name has moved.
+	lateHost = "late"
+)
+
+// site is the state and the plan of a world with two servers.
+type site struct {
+	old, next *server
+
+	isGroup    bool   // each connection answers under another name
+	commonName string // if not "", neither server tells who it is
+
+	moveAt, backAt time.Duration // when the name moves to the next server, and back; forEver if it does not
+	wakeAt         time.Duration // the end of the old server's stall at faultAt
+	crashes        int           // how many more nodes the aimed faults may kill
+
+	byProbe *process // the process that is switching connections just now
+
+	// The first node on the next server.
+	pioneer       *process
+	pioneerProbed bool // a probe has led it there, so it has announced its move
+	pioneerIsPeer bool // the others have seen it renew at the usual rate
+
+	stops int
+}
+
+// newSite returns a world whose nodes all want all ids, and start on the old server.
+func newSite(seed uint64, nodes, ids, crowd int, tell func(string)) *world {
+	w := newWorld(seed, faults{crowd: crowd}, 0, ids, 0, false)
+	w.tell = tell
+	w.site = &site{old: &server{name: "old", records: map[string]Record{}}, next: &server{name: "next"}, moveAt: forEver, backAt: forEver}
+	for i := range nodes {
+		w.boot(string(rune('a'+i)), 1)
+		w.run(w.now + w.upTo(time.Second))
+	}
+	w.run(faultAt)
+	return w
+}
+
+// resolve returns the server to which a login of p leads now.
+func (w *world) resolve(p *process) *server {
+	s, l := w.site, p.link
+	isStale := l.on == s.next && w.now < l.movedAt+l.strayFor && w.IntN(2) == 0
+	if w.now < s.moveAt+l.lag || w.now >= s.backAt || isStale {
+		return s.old
+	}
+	return s.next
+}
+
+func (w *world) noteArrival(p *process, at *server) {
+	s := w.site
+	switch {
+	case at == s.next && s.pioneer == nil:
+		s.pioneer, s.pioneerIsPeer = p, p.link.on != nil && !p.IsResting()
+		s.pioneerProbed = s.byProbe == p && p.own.current.Moving
+	case at == s.old && s.byProbe == p && w.now < s.backAt && w.now < p.link.movedAt+minAway:
+		w.breaks(ruleNoWayBack, p.name, " returns")
+	case at == s.old && s.pioneer == p && w.now < s.backAt: // a reconnect has followed a stale name
+		s.pioneerProbed, s.pioneerIsPeer = false, false
+	}
+	if p.link.on != nil {
+		p.link.movedAt = w.now
+	}
+}
+
+// failOver promotes a copy of the old server, which hangs or cannot commit for a while and then goes on.
+func (w *world) failOver(stall time.Duration, hangs bool, moveAfter time.Duration) {
+	s := w.site
+	s.wakeAt, s.moveAt = w.now+stall, w.now+moveAfter
+	if s.old.commitsAt = s.wakeAt; hangs {
+		s.old.answersAt = s.wakeAt
+	}
+	s.next.records = maps.Clone(s.old.records)
+}
+
+func (w *world) stall(s *server, d time.Duration) {
+	w.say(nil, s.name, "STALLS for", d)
+	if s.commitsAt = w.now + d; w.IntN(3) > 0 {
+		s.answersAt = s.commitsAt
+	}
+}
+
+// aimAtProbe may cause a fault just after a probe has begun, or a move.
+func (w *world) aimAtProbe(p *process) {
+	s := w.site
+	if !w.aimed || w.now > faultAt+time.Minute || w.IntN(3) > 0 {
+		return
+	}
+	w.after(w.upTo([]time.Duration{2 * maxDelay, 2 * time.Second}[w.IntN(2)]), func() {
+		switch on := p.link.on; {
+		case p.dead:
+		case s.moveAt != forEver && s.crashes > 0 && w.IntN(2) == 0:
+			s.crashes--
+			w.crashes(p)
+		case s.moveAt != forEver && w.IntN(2) == 0:
+			w.input(p, 0, func() { p.HandleWatchError(); w.reconnect(p) })
+		case w.now > on.commitsAt+worldTTL/2:
+			w.stall(on, w.upTo(longestStall))
+		}
+	})
+}
+
+// drawLoginFaults spoils the logins of all nodes alike, of one node, or of none.
+func (w *world) drawLoginFaults(until time.Duration) {
+	fault, loginTime := loginFault(w.IntN(int(numLoginFaults))), time.Duration(w.IntN(3))*time.Second
+	for _, p := range [][]*process{w.nodes, {w.nodes[w.IntN(len(w.nodes))]}, nil}[w.IntN(3)] {
+		p.link.fault, p.link.faultUntil = fault, until
+	}
+	for _, p := range w.nodes {
+		p.link.loginTime = loginTime
+	}
+	w.say(nil, "logins take", loginTime, "and some have fault", fault, "until", until)
+}
+
+// playStalls stalls a server that stays the primary, whatever happens to logins.
+func (w *world) playStalls() {
+	s := w.site
+	s.isGroup = w.IntN(4) == 0
+	w.drawLoginFaults(forEver)
+	for range 4 {
+		w.run(max(w.now, s.old.commitsAt) + worldTTL/2 + w.upTo(20*time.Second))
+		if w.now > s.old.commitsAt+worldTTL/2 {
+			w.stall(s.old, longestStall-w.upTo(longestStall/2))
+		}
+	}
+	w.run(w.now + 2*time.Minute)
+
+	if s.stops > 0 {
+		w.breaks(ruleNoStop, s.stops, " children were stopped")
+	}
+	for _, p := range w.nodes {
+		if p.link.moves > 0 && !s.isGroup || p.link.moves > 4 { // a member that cannot commit may be left
+			w.breaks(ruleNoMove, p.name, " has moved ", p.link.moves, " times")
+		}
+	}
+	w.checkSettled(s.old)
+}
+
+// playFailOver replaces a primary that stays writable.
+func (w *world) playFailOver() {
+	s := w.site
+	stall := time.Duration(min(w.IntN(4), 1)) * w.upTo(20*time.Second)
+	w.failOver(stall, w.IntN(3) > 0, w.upTo(20*time.Second))
+	w.say(nil, "FAILS OVER: it wakes at", s.wakeAt, "and the name moves at", s.moveAt)
+	s.crashes = min(1, len(w.nodes)-2)
+	w.drawLoginFaults(s.moveAt + time.Duration(w.IntN(2))*w.upTo(time.Minute))
+
+	reachedAt := s.moveAt
+	for _, p := range w.nodes {
+		l := p.link
+		if w.IntN(8) == 0 {
+			l.lag = w.upTo(time.Minute)
+		}
+		if w.IntN(4) == 0 {
+			l.strayFor = w.upTo(minAway)
+		}
+		if l.fault == loginDenied {
+			w.after(l.faultUntil-w.now, func() { l.password++ })
+		}
+		reachedAt = max(reachedAt, s.moveAt+l.lag, l.faultUntil)
+	}
+	if w.IntN(2) == 0 {
+		w.after(s.moveAt-w.now+w.upTo(5*time.Second), func() { w.boot(lateHost, 1) })
+	}
+	w.run(reachedAt + leaveWithin)
+	w.checkSettled(s.next)
+
+	if w.IntN(4) == 0 {
+		w.say(nil, "SWITCHES BACK")
+		s.backAt, s.old.records = w.now, maps.Clone(s.next.records)
+		w.run(w.now + leaveWithin + worldTTL) // the roll call waits for the dead
+		w.checkSettled(s.old)
+	}
+}
+
+// checkSettled checks that all nodes are on the primary, and that each id has one child.
+func (w *world) checkSettled(primary *server) {
+	for _, p := range w.nodes {
+		if !p.dead && p.link.on != primary {
+			w.breaks(ruleLeavesFormer, p.name, " is not on ", primary.name)
+		}
+	}
+	for _, id := range w.ids {
+		if !slices.ContainsFunc(w.nodes, func(p *process) bool { return p.has(id, w.now) }) {
+			w.breaks(ruleRecovery, id, " has no child")
+		}
+	}
+}
+
+func simulateSite(profile string, seed uint64, tell func(string)) (w *world) {
+	nodes, ids, crowd := 2+int(seed/2%4), 1+int(seed/8%3), 0
+	if seed/24%3 == 0 {
+		nodes, crowd = nodes+4, 3
+	}
+	w = newSite(seed, nodes, ids, crowd, tell)
+	w.aimed = *simAim > 0 && seed%*simAim == 0
+	defer func() {
+		if cause := recover(); cause != nil {
+			w.breaks(ruleNoPanic, cause, "\n", string(debug.Stack()))
+		}
+	}()
+	siteProfiles[profile](w)
+	w.trace.finish(fmt.Sprint(profile, "/", seed))
+	return w
+}
+
+var siteProfiles = map[string]func(*world){"stalls": (*world).playStalls, "fail-over": (*world).playFailOver}
+
+// TestOnePrimaryWhateverHappens simulates short stalls, which must stop no child, and fail-overs in which nothing
+// fences the former primary. To see what happens in one cluster:
+//
+//	go test ./store/internal/leasing -v -run WhateverHappens -profile fail-over -seed 7
+func TestOnePrimaryWhateverHappens(t *testing.T) {
+	for profile := range siteProfiles {
+		if *simProfile != "" && *simProfile != profile {
+			continue
+		}
+		t.Run(profile, func(t *testing.T) {
+			if *simSeed != 0 {
+				report(t, simulateSite(profile, *simSeed, func(line string) { t.Log(line) }), profile, *simSeed)
+				return
+			}
+			for n := range *simSeeds/8 + 1 {
+				seed := *simFirstSeed + n
+				report(t, simulateSite(profile, seed, nil), profile, seed)
+			}
+		})
+	}
+}
