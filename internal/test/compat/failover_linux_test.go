@@ -53,15 +53,17 @@ func TestFailOvers(t *testing.T) {
 
 		// The trials mostly wait, so more of them run at once than -parallel would allow.
 		var running sync.WaitGroup
+		var totals summary
 		turns := make(chan struct{}, *failOversAtOnce)
 		for name, f := range cases {
 			turns <- struct{}{}
 			running.Go(func() {
-				t.Run(name, func(t *testing.T) { compareFailOver(t, f, subject, base, sites[f.server]) })
+				t.Run(name, func(t *testing.T) { compareFailOver(t, f, subject, base, sites[f.server], &totals) })
 				<-turns
 			})
 		}
 		running.Wait()
+		totals.log(t, subject, base)
 	})
 }
 
@@ -89,7 +91,7 @@ func selectFailOvers() map[string]failOver {
 	return cases
 }
 
-func compareFailOver(t *testing.T, f failOver, subject, base *release, newSite siteMaker) {
+func compareFailOver(t *testing.T, f failOver, subject, base *release, newSite siteMaker, totals *summary) {
 	var worse []suite.Violation
 	for round := range comparisonRounds {
 		var got, released outcome
@@ -102,6 +104,9 @@ func compareFailOver(t *testing.T, f failOver, subject, base *release, newSite s
 		}
 
 		t.Logf("round %d | %s: %v | %s: %v", round+1, subject.name, got, base.name, released)
+		if round == 0 {
+			totals.add(got, released)
+		}
 		if suite.Report(t, "", f.check(got)...) {
 			return
 		}
@@ -154,4 +159,38 @@ func (f failOver) compare(o, released outcome) (violations []suite.Violation) {
 		violations = append(violations, ruleNoLater.Violationf("%d stops for %v instead of %d for %v", o.stops, o.gap, released.stops, released.gap))
 	}
 	return violations
+}
+
+// summary collects the first round of each case. Later rounds would bias it, because only bad cases are repeated.
+type summary struct {
+	mu            sync.Mutex
+	got, released []outcome
+}
+
+func (s *summary) add(got, released outcome) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.got, s.released = append(s.got, got), append(s.released, released)
+}
+
+func (s *summary) log(t *testing.T, subject, base *release) {
+	if len(s.got) > 0 {
+		t.Logf("summary | %s: %s", subject.name, summarize(s.got, s.released))
+		t.Logf("summary | %s: %s", base.name, summarize(s.released, s.released))
+	}
+}
+
+func summarize(outcomes, released []outcome) string {
+	var overlaps, stops, logins int
+	var extraGaps []float64
+	for i, o := range outcomes {
+		if o.overlap > 0 {
+			overlaps++
+		}
+		stops, logins = stops+o.stops, logins+o.logins
+		extraGaps = append(extraGaps, (o.gap - released[i].gap).Seconds())
+	}
+	slices.Sort(extraGaps)
+	return fmt.Sprintf("cases=%d overlaps=%d stops=%d logins=%d extra-gap: median=%.1f max=%.1f",
+		len(outcomes), overlaps, stops, logins, extraGaps[len(extraGaps)/2], slices.Max(extraGaps))
 }

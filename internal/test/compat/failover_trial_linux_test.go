@@ -24,6 +24,7 @@ type trial struct {
 	release *release
 	site    site
 	link    *netproxy.Proxy
+	front   interface{ Accepted() int }
 	script  []step
 	nodes   []*process
 }
@@ -53,6 +54,7 @@ func runTrial(t *testing.T, r *release, f failOver, s site) outcome {
 		observer = tr.observe(s.oldAddr)
 	}
 
+	earlierLogins := tr.front.Accepted()
 	began := tr.play()
 	if *failOverLogs {
 		for _, p := range tr.nodes {
@@ -60,7 +62,9 @@ func runTrial(t *testing.T, r *release, f failOver, s site) outcome {
 			t.Logf("the fault began at %s\n%s", began.Format("15:04:05.000"), text)
 		}
 	}
-	return outcomeOf(readEvents(t, began, append(tr.nodes, observer)...), names, f.duration())
+	o := outcomeOf(readEvents(t, began, append(tr.nodes, observer)...), names, f.duration())
+	o.logins = tr.front.Accepted() - earlierLogins
+	return o
 }
 
 func startLink(t *testing.T, upstream string) *netproxy.Proxy {
@@ -101,7 +105,7 @@ func (tr *trial) startFront() (addr string) {
 		if tr.fault == fallsSilent {
 			tr.at(0, name.Vanish)
 		}
-		addr, move = name.Addr, name.Move
+		tr.front, addr, move = name, name.Addr, name.Move
 	case pgBouncer:
 		addr, move = tr.startPooler()
 	default:
@@ -113,8 +117,15 @@ func (tr *trial) startFront() (addr string) {
 	return addr
 }
 
+// startFrontProxy starts the proxy that the nodes connect to, which counts their logins.
+func (tr *trial) startFrontProxy(upstream string) *netproxy.Proxy {
+	proxy := startLink(tr.t, upstream)
+	tr.front = proxy
+	return proxy
+}
+
 func (tr *trial) startProxy() (addr string, move func()) {
-	proxy, nowhere := startLink(tr.t, tr.link.Addr()), servers.FreeAddr()
+	proxy, nowhere := tr.startFrontProxy(tr.link.Addr()), servers.FreeAddr()
 	if tr.route == proxyHolds {
 		silent := startLink(tr.t, nowhere)
 		silent.CutSend()
@@ -145,7 +156,7 @@ func (tr *trial) startPooler() (addr string, move func()) {
 			must(tr.t, pooler.Restart())
 		}
 	})
-	return pooler.Addr, func() {
+	return tr.startFrontProxy(pooler.Addr).Addr(), func() {
 		// When a name moves, PgBouncer retires each connection after its transaction. A reload does that too, but
 		// also allows one connection beyond the pool's size, which would hide a pool that is full of silent ones.
 		if name.Redirect(tr.site.newAddr); tr.fault == fallsSilent {
@@ -221,6 +232,7 @@ func readEvents(t *testing.T, began time.Time, processes ...*process) (events []
 type outcome struct {
 	overlap, gap time.Duration // the time with several children, and with none
 	stops        int
+	logins       int           // the connections that the front has accepted, including cancel requests
 	back         time.Duration // the end of the last gap
 	arrival      time.Duration // the latest of the nodes' first renewals on the primary
 	strays       []string      // the nodes that do not renew on the primary in the end
@@ -259,6 +271,6 @@ func outcomeOf(events []event, nodes []string, end time.Duration) (o outcome) {
 }
 
 func (o outcome) String() string {
-	return fmt.Sprintf("overlap=%.2f stops=%d gap=%.1f back=%.1f arrival=%.1f strays=%v",
-		o.overlap.Seconds(), o.stops, o.gap.Seconds(), o.back.Seconds(), o.arrival.Seconds(), o.strays)
+	return fmt.Sprintf("overlap=%.2f stops=%d gap=%.1f back=%.1f arrival=%.1f logins=%d strays=%v",
+		o.overlap.Seconds(), o.stops, o.gap.Seconds(), o.back.Seconds(), o.arrival.Seconds(), o.logins, o.strays)
 }

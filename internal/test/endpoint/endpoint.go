@@ -26,6 +26,7 @@ type Endpoint struct {
 	name     string
 	old, new *net.TCPListener
 	silent   atomic.Bool // the old address passes nothing on
+	accepted atomic.Int64
 	running  sync.WaitGroup
 }
 
@@ -82,6 +83,9 @@ func (e *Endpoint) Move() { e.pointAt(e.new) }
 // Lookups returns how often the name has been resolved.
 func (e *Endpoint) Lookups() int { return zone.lookupsOf(e.name) }
 
+// Accepted returns how many connections the two addresses have accepted.
+func (e *Endpoint) Accepted() int { return int(e.accepted.Load()) }
+
 func (e *Endpoint) pointAt(l net.Listener) { zone.set(e.name, l.Addr().(*net.TCPAddr).IP.To4()) }
 
 func (e *Endpoint) listen(addr, upstream string, silent *atomic.Bool) *net.TCPListener {
@@ -94,6 +98,7 @@ func (e *Endpoint) listen(addr, upstream string, silent *atomic.Bool) *net.TCPLi
 			if err != nil {
 				return
 			}
+			e.accepted.Add(1)
 			server, err := net.Dial("tcp", upstream)
 			if err != nil {
 				_ = client.Close()
