@@ -114,20 +114,31 @@ func (f failOver) hasPrimary() bool {
 
 func (f failOver) staysPrimary() bool { return f.fault == isSlow || f.fault == isFull }
 
-// needsFencing reports whether a node may have no reason to leave the old primary: it wakes before every node
-// has timed out, or while new connections still lead to it. No release is safe then.
+// needsFencing reports whether a node may go on with the old primary after the move: it wakes before every node
+// has timed out, or while new connections still lead to it. No release can rule out a second child then.
 func (f failOver) needsFencing() bool {
 	if !f.hasPrimary() || f.fault != hangs && f.fault != cannotCommit {
 		return false
 	}
-	return f.wake < 6 || f.wake <= f.move && !f.blocksLogins()
+	return !f.timesOut() || f.wake <= f.move && !f.blocksLogins()
+}
+
+// timesOut reports whether the old primary wakes so late that each node has noticed the stall.
+func (f failOver) timesOut() bool { return f.wake >= 6 }
+
+// mustRecover reports whether the trial must end with one child, and with every node on the primary.
+func (f failOver) mustRecover() bool {
+	if f.fault == isFull { // a node cannot return to a full server
+		return false
+	}
+	// Without a time-out, only a routine probe finds the successor, and the trial may end before that.
+	return !f.needsFencing() || f.timesOut()
 }
 
 func (f failOver) blocksLogins() bool { return f.route == proxyHolds || f.route == proxyRefuses }
 
-// staysTogether reports whether all nodes must end up on one server, even if that is the old primary. Each has
-// noticed the stall.
-func (f failOver) staysTogether() bool { return f.wake >= 6 && !f.lateNode }
+// staysTogether reports whether all nodes must use the same server, so that no second child starts.
+func (f failOver) staysTogether() bool { return f.timesOut() && !f.lateNode }
 
 func (f failOver) leaseTime() time.Duration { return seconds(cmp.Or(f.ttl, 12)) }
 

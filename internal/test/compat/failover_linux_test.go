@@ -123,13 +123,16 @@ func (f failOver) check(o outcome) (violations []suite.Violation) {
 	if o.overlap > 0 && (!f.needsFencing() || f.staysTogether()) {
 		violations = append(violations, ruleOneChild.Violationf("children overlap for %v", o.overlap))
 	}
-	if f.needsFencing() || f.fault == isFull { // a node cannot return to a full server
+	if !f.mustRecover() {
 		return violations
+	}
+	if o.children > 1 {
+		violations = append(violations, ruleOneChild.Violationf("%d children run in the end", o.children))
 	}
 	if len(o.strays) > 0 {
 		violations = append(violations, ruleOnePrimary.Violationf("%v do not renew there", o.strays))
 	}
-	if o.back == f.duration() {
+	if o.children == 0 {
 		violations = append(violations, ruleWorkGoesOn.Violationf("no child runs in the end"))
 	}
 	return violations

@@ -232,6 +232,7 @@ func readEvents(t *testing.T, began time.Time, processes ...*process) (events []
 type outcome struct {
 	overlap, gap time.Duration // the time with several children, and with none
 	stops        int
+	children     int           // how many run in the end
 	logins       int           // the connections that the front has accepted, including cancel requests
 	back         time.Duration // the end of the last gap
 	arrival      time.Duration // the latest of the nodes' first renewals on the primary
@@ -263,6 +264,7 @@ func outcomeOf(events []event, nodes []string, end time.Duration) (o outcome) {
 		}
 	}
 
+	o.children = children
 	for first := range maps.Values(firstRenewal) {
 		o.arrival = max(o.arrival, first)
 	}
