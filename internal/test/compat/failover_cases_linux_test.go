@@ -14,10 +14,11 @@ type fault string
 const (
 	dies         fault = "dies"
 	fallsSilent  fault = "silent"
-	hangs        fault = "hangs"     // it wakes writable
-	cannotCommit fault = "no-commit" // it answers reads, and commits again when it wakes
-	isSlow       fault = "slow"      // round trips take 300 ms until it wakes, and it stays the primary
-	isFull       fault = "full"      // it accepts no more logins, hangs until it wakes, and stays the primary
+	hangs        fault = "hangs"       // it wakes writable
+	cannotCommit fault = "no-commit"   // it answers reads, and commits again when it wakes
+	neverHangs   fault = "never-hangs" // it stays writable, and keeps its connections
+	isSlow       fault = "slow"        // round trips take 300 ms until it wakes, and it stays the primary
+	isFull       fault = "full"        // it accepts no more logins, hangs until it wakes, and stays the primary
 )
 
 // route is how new connections get to the successor.
@@ -91,6 +92,12 @@ func drawFailOver(seed uint64) failOver {
 	if f.fault == dies || f.fault == fallsSilent {
 		f.wake = 0
 	}
+
+	// These trials are long, and therefore rare.
+	if f.hasPrimary() && r.IntN(12) == 0 {
+		f.fault, f.route, f.wake = neverHangs, pick(r, nameMoves, proxySwitches), 0
+		f.move, f.lateNode = 1+r.IntN(20), r.IntN(2) == 0
+	}
 	return f
 }
 
@@ -114,9 +121,13 @@ func (f failOver) hasPrimary() bool {
 
 func (f failOver) staysPrimary() bool { return f.fault == isSlow || f.fault == isFull }
 
-// needsFencing reports whether a node may go on with the old primary after the move: it wakes before every node
-// has timed out, or while new connections still lead to it. No release can rule out a second child then.
+// needsFencing reports whether a node may go on with the old primary after the move: it never hangs, or wakes
+// before every node has timed out, or while new connections still lead to it. No release can rule out a second
+// child then.
 func (f failOver) needsFencing() bool {
+	if f.fault == neverHangs {
+		return true
+	}
 	if !f.hasPrimary() || f.fault != hangs && f.fault != cannotCommit {
 		return false
 	}
@@ -131,19 +142,22 @@ func (f failOver) mustRecover() bool {
 	if f.fault == isFull { // a node cannot return to a full server
 		return false
 	}
-	// Without a time-out, only a routine probe finds the successor, and the trial may end before that.
-	return !f.needsFencing() || f.timesOut()
+	// Without a time-out, only a routine probe finds the successor, and an ordinary trial may end before that.
+	return !f.needsFencing() || f.timesOut() || f.fault == neverHangs
 }
 
 func (f failOver) blocksLogins() bool { return f.route == proxyHolds || f.route == proxyRefuses }
 
 // staysTogether reports whether all nodes must use the same server, so that no second child starts.
-func (f failOver) staysTogether() bool { return f.timesOut() && !f.lateNode }
+func (f failOver) staysTogether() bool { return (f.timesOut() || f.fault == neverHangs) && !f.lateNode }
 
 func (f failOver) leaseTime() time.Duration { return seconds(cmp.Or(f.ttl, 12)) }
 
 // duration leaves time for a node on the wrong server to be given up. A waking after second 20 never happens.
 func (f failOver) duration() time.Duration {
+	if f.fault == neverHangs { // a holder probes about once a minute
+		return seconds(f.move + 90)
+	}
 	if f.wake > 20 {
 		return seconds(f.move + 30)
 	}

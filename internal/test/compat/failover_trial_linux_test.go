@@ -56,14 +56,14 @@ func runTrial(t *testing.T, r *release, f failOver, s site) outcome {
 
 	earlierLogins := tr.front.Accepted()
 	began := tr.play()
+	o := tr.awaitOutcome(began, names, observer)
+	o.logins = tr.front.Accepted() - earlierLogins
 	if *failOverLogs {
 		for _, p := range tr.nodes {
 			text, _ := os.ReadFile(p.path)
 			t.Logf("the fault began at %s\n%s", began.Format("15:04:05.000"), text)
 		}
 	}
-	o := outcomeOf(readEvents(t, began, append(tr.nodes, observer)...), names, f.duration())
-	o.logins = tr.front.Accepted() - earlierLogins
 	return o
 }
 
@@ -193,7 +193,7 @@ func (tr *trial) observe(addr string, args ...string) *process {
 	return observer
 }
 
-// play runs the script until the end of the trial, and returns when the fault began.
+// play runs the script, and returns when the fault began.
 func (tr *trial) play() (began time.Time) {
 	slices.SortStableFunc(tr.script, func(a, b step) int { return cmp.Compare(a.second, b.second) })
 	began = time.Now()
@@ -203,8 +203,24 @@ func (tr *trial) play() (began time.Time) {
 			s.do()
 		}
 	}
-	time.Sleep(time.Until(began.Add(tr.duration())))
 	return began
+}
+
+// awaitOutcome waits for the end of the trial. If the old primary never hangs, the trial ends as soon as all nodes
+// have been on the successor for long enough that a lease could have expired there.
+func (tr *trial) awaitOutcome(began time.Time, names []string, observer *process) outcome {
+	outcomeAt := func(end time.Duration) outcome {
+		time.Sleep(time.Until(began.Add(end)))
+		return outcomeOf(readEvents(tr.t, began, append(tr.nodes, observer)...), names, end)
+	}
+	for end := seconds(tr.move) + tr.leaseTime(); tr.fault == neverHangs && end < tr.duration(); end += time.Second {
+		o := outcomeAt(end)
+		hasRecovered := len(o.strays) == 0 && o.children == 1
+		if hasRecovered && end > o.arrival+tr.leaseTime()+clearlyLater {
+			return o
+		}
+	}
+	return outcomeAt(tr.duration())
 }
 
 // event is a line that testdata/replicas has printed.
