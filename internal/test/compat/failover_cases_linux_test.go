@@ -18,6 +18,7 @@ const (
 	cannotCommit fault = "no-commit"   // it answers reads, and commits again when it wakes
 	neverHangs   fault = "never-hangs" // it stays writable, and keeps its connections
 	isSlow       fault = "slow"        // round trips take 300 ms until it wakes, and it stays the primary
+	stalls       fault = "stalls"      // it hangs for less than a lease covers, and stays the primary
 	isFull       fault = "full"        // it accepts no more logins, hangs until it wakes, and stays the primary
 )
 
@@ -42,7 +43,8 @@ type failOver struct {
 	ttl        int // seconds; 12 if zero
 	isCrowd    bool
 	ridesOut   bool
-	lateNode   bool // one more node starts after the move
+	lateNode   bool  // one more node starts after the move
+	stall      stall // only for the fault stalls
 
 	keepsChild bool // no child may be stopped
 }
@@ -105,6 +107,9 @@ func pick[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choic
 
 func (f failOver) String() string {
 	name := fmt.Sprintf("%s,%s,%s,move=%d,wake=%d", f.server, f.fault, f.route, f.move, f.wake)
+	if f.fault == stalls {
+		name = fmt.Sprintf("%s,%s,%v", f.server, f.fault, f.stall)
+	}
 	for i, isSet := range []bool{f.ownClient, f.isCrowd, f.ridesOut, f.lateNode} {
 		if isSet {
 			name += []string{",client", ",crowd", ",ride-out", ",late"}[i]
@@ -119,7 +124,9 @@ func (f failOver) hasPrimary() bool {
 	return slices.Contains([]string{"postgres", "mysql", "redis"}, f.server)
 }
 
-func (f failOver) staysPrimary() bool { return f.fault == isSlow || f.fault == isFull }
+func (f failOver) staysPrimary() bool {
+	return f.fault == isSlow || f.fault == isFull || f.fault == stalls
+}
 
 // needsFencing reports whether a node may go on with the old primary after the move: it never hangs, or wakes
 // before every node has timed out, or while new connections still lead to it. No release can rule out a second
@@ -139,7 +146,7 @@ func (f failOver) timesOut() bool { return f.wake >= 6 }
 
 // mustRecover reports whether the trial must end with one child, and with every node on the primary.
 func (f failOver) mustRecover() bool {
-	if f.fault == isFull { // a node cannot return to a full server
+	if f.fault == isFull || f.fault == stalls { // a node that has lost its connection may be unable to log in
 		return false
 	}
 	// Without a time-out, only a routine probe finds the successor, and an ordinary trial may end before that.
@@ -157,6 +164,9 @@ func (f failOver) leaseTime() time.Duration { return seconds(cmp.Or(f.ttl, 12)) 
 func (f failOver) duration() time.Duration {
 	if f.fault == neverHangs { // a holder probes about once a minute
 		return seconds(f.move + 90)
+	}
+	if f.fault == stalls {
+		return f.stall.length + seconds(15)
 	}
 	if f.wake > 20 {
 		return seconds(f.move + 30)

@@ -13,7 +13,8 @@ import (
 
 var (
 	failOverCount   = flag.Uint64("failovers", 0, "draw this many fail-overs instead of running the fixed ones")
-	failOverSeed    = flag.Uint64("failover-seed", suite.FirstSeed(), "the seed of the first drawn fail-over")
+	stallCount      = flag.Uint64("stalls", 0, "draw this many short stalls instead of running the fixed fail-overs")
+	failOverSeed    = flag.Uint64("failover-seed", suite.FirstSeed(), "the seed of the first drawn fail-over or stall")
 	failOverBase    = flag.String("failover-base", published[len(published)-1].name, "the release to compare with, 0.7 or later")
 	failOverSubject = flag.String("failover-subject", current.name, "the release to test")
 	failOversAtOnce = flag.Int("failovers-at-once", 12, "how many fail-overs run side by side")
@@ -79,10 +80,14 @@ func releaseNamed(t *testing.T, name string) *release {
 // selectFailOvers returns the cases by name. The name of a drawn case begins with its seed.
 func selectFailOvers() map[string]failOver {
 	cases := map[string]failOver{}
-	for seed := *failOverSeed; seed < *failOverSeed+*failOverCount; seed++ {
-		f := drawFailOver(seed)
-		cases[fmt.Sprintf("%d,%v", seed, f)] = f
+	add := func(count uint64, draw func(seed uint64) failOver) {
+		for seed := *failOverSeed; seed < *failOverSeed+count; seed++ {
+			f := draw(seed)
+			cases[fmt.Sprintf("%d,%v", seed, f)] = f
+		}
 	}
+	add(*failOverCount, drawFailOver)
+	add(*stallCount, drawStall)
 	if len(cases) == 0 {
 		for _, f := range fixedFailOvers {
 			cases[f.String()] = f
@@ -145,6 +150,13 @@ func (f failOver) compare(o, released outcome) (violations []suite.Violation) {
 	}
 	if f.keepsChild && o.stops > 0 {
 		violations = append(violations, ruleWorkGoesOn.Violationf("the child was stopped"))
+	}
+
+	if f.fault == stalls {
+		if o.stops > released.stops {
+			violations = append(violations, ruleWorkGoesOn.Violationf("%d stops instead of %d", o.stops, released.stops))
+		}
+		return violations
 	}
 
 	// Work that goes on at a former primary is no yardstick.

@@ -18,8 +18,9 @@ type site struct {
 	urlAt            func(addr string) string
 
 	// These affect only this cluster on the old primary. They are nil for servers without a primary.
-	stopCommits func(until time.Time) (resume func())
-	fill        func()
+	stopCommits    func(until time.Time) (resume func())
+	fill           func()
+	rotatePassword func()
 }
 
 // siteMaker returns a new site on servers that many trials share.
@@ -49,20 +50,39 @@ func administer(t *testing.T, program string, args ...string) {
 	must(t, err)
 }
 
+// writeCertificate returns the files of a certificate that the nodes do not verify.
+func writeCertificate(t *testing.T, dir string) (cert, key string) {
+	cert, key, err := servers.WriteSelfSigned(dir, "127.0.0.1")
+	must(t, err)
+	return cert, key
+}
+
+// offerTLS has a running server accept connections with TLS, too.
+func offerTLS(t *testing.T, server *servers.Postgres) {
+	cert, key := writeCertificate(t, server.File("data"))
+	administer(t, "chown", "--reference", server.File("data"), cert, key)
+	administer(t, "psql", "-X", server.AdminURL(), "-c", "alter system set ssl_cert_file = '"+cert+"'",
+		"-c", "alter system set ssl_key_file = '"+key+"'", "-c", "alter system set ssl = on", "-c", "select pg_reload_conf()")
+}
+
 func startPostgresSites(t *testing.T) siteMaker {
 	servers.Need(t, "postgres")
 	old, successor := startServer(t, servers.StartPostgres, "max_connections=1500"), startServer(t, servers.StartPostgres, "max_connections=1500")
+	offerTLS(t, old)
 	return func(t *testing.T, f failOver) site {
-		name, user := newSiteName(), servers.PostgresUser
+		name, user, sslMode := newSiteName(), servers.PostgresUser, "disable"
+		if f.usesTLS() {
+			sslMode = "require"
+		}
 		exec := func(sql string) { administer(t, "psql", "-X", old.AdminURL(), "-c", sql) }
-		if f.fault == isFull {
+		if f.needsOwnUser() {
 			user = name
 			exec("create role " + user + " login password 'secret' in role app")
 		}
 		return site{
 			oldAddr: old.Addr, newAddr: successor.Addr,
 			urlAt: func(addr string) string {
-				return "postgres://" + user + ":secret@" + addr + "/app?sslmode=disable&schema=" + name
+				return "postgres://" + user + ":secret@" + addr + "/app?sslmode=" + sslMode + "&schema=" + name
 			},
 			// Like the wait for a synchronous replica, a deferred trigger is exempt from statement_timeout.
 			stopCommits: func(until time.Time) func() {
@@ -70,34 +90,40 @@ func startPostgresSites(t *testing.T) siteMaker {
 					create constraint trigger wait after insert or update on %[1]s.records initially deferred for each row execute function %[1]s.wait()`, name, until.UnixMilli()))
 				return func() {}
 			},
-			fill: func() { exec("alter role " + user + " connection limit 0") },
+			fill:           func() { exec("alter role " + user + " connection limit 0") },
+			rotatePassword: func() { exec("alter role " + user + " password 'rotated'") },
 		}
 	}
 }
 
 func startMySQLSites(t *testing.T) siteMaker {
 	servers.Need(t, servers.MySQLProgram())
-	args := []string{"--max-connections=1500", "--connect-timeout=60"}
+	cert, key := writeCertificate(t, t.TempDir())
+	args := []string{"--max-connections=1500", "--connect-timeout=60", "--ssl-cert=" + cert, "--ssl-key=" + key}
 	old, successor := startServer(t, servers.StartMySQL, args...), startServer(t, servers.StartMySQL, args...)
 	return func(t *testing.T, f failOver) site {
-		name, user := newSiteName(), servers.MySQLUser
+		name, user, params := newSiteName(), servers.MySQLUser, ""
+		if f.usesTLS() {
+			params = "&tls=skip-verify"
+		}
 		exec := func(sql string) {
 			administer(t, "mariadb", "--no-defaults", "-uroot", "-S", old.Socket(), "app", "-e", sql)
 		}
-		if f.fault == isFull {
+		if f.needsOwnUser() {
 			user = name
 			exec("create user " + user + " identified by 'secret' with max_user_connections 100; grant all on app.* to " + user)
 		}
 		return site{
 			oldAddr: old.Addr, newAddr: successor.Addr,
-			urlAt: func(addr string) string { return "mysql://" + user + ":secret@" + addr + "/app?table=" + name },
+			urlAt: func(addr string) string { return "mysql://" + user + ":secret@" + addr + "/app?table=" + name + params },
 			stopCommits: func(until time.Time) func() {
 				// The server ends a long sleep when its client has gone, and would then commit.
 				const trigger = "create trigger %[1]s_%[2]s before %[2]s on %[1]s for each row while unix_timestamp(sysdate(3)) < %[3]d / 1000 do do sleep(0.1); end while//\n"
 				exec("delimiter //\n" + fmt.Sprintf(trigger, name, "insert", until.UnixMilli()) + fmt.Sprintf(trigger, name, "update", until.UnixMilli()))
 				return func() {}
 			},
-			fill: func() { exec("alter user " + user + " with max_user_connections 1") },
+			fill:           func() { exec("alter user " + user + " with max_user_connections 1") },
+			rotatePassword: func() { exec("alter user " + user + " identified by 'rotated'") },
 		}
 	}
 }
@@ -105,7 +131,11 @@ func startMySQLSites(t *testing.T) siteMaker {
 // startRedisSites gives each site its own servers, because Redis has no limits for single users.
 func startRedisSites(t *testing.T) siteMaker {
 	servers.Need(t, "redis-server")
-	return func(t *testing.T, _ failOver) site {
+	cert, key := writeCertificate(t, t.TempDir())
+	return func(t *testing.T, f failOver) site {
+		if f.usesTLS() {
+			return startRedisSiteWithTLS(t, cert, key)
+		}
 		old, successor := startServer(t, servers.StartRedis), startServer(t, servers.StartRedis)
 		set := func(name, value string) { administer(t, "redis-cli", "-s", old.Socket(), "config", "set", name, value) }
 		return site{
@@ -117,6 +147,20 @@ func startRedisSites(t *testing.T) siteMaker {
 			},
 			fill: func() { set("maxclients", "1") },
 		}
+	}
+}
+
+// startRedisSiteWithTLS returns a site with a password and without a successor.
+func startRedisSiteWithTLS(t *testing.T, cert, key string) site {
+	host, port, _ := strings.Cut(servers.FreeAddr(), ":")
+	server := startServer(t, servers.StartRedis, "--bind", host, "--port", "0", "--tls-port", port,
+		"--tls-cert-file", cert, "--tls-key-file", key, "--tls-auth-clients", "no", "--requirepass", "secret")
+	return site{
+		oldAddr: host + ":" + port,
+		urlAt:   func(addr string) string { return "rediss://:secret@" + addr + "?skip_verify=true" },
+		rotatePassword: func() {
+			administer(t, "redis-cli", "-s", server.Socket(), "-a", "secret", "config", "set", "requirepass", "rotated")
+		},
 	}
 }
 

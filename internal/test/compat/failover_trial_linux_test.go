@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"os"
 	"slices"
 	"strings"
@@ -25,6 +26,7 @@ type trial struct {
 	site    site
 	link    *netproxy.Proxy
 	front   interface{ Accepted() int }
+	prepare func() // if set, it runs before the fault, when the cluster works
 	script  []step
 	nodes   []*process
 }
@@ -53,6 +55,11 @@ func runTrial(t *testing.T, r *release, f failOver, s site) outcome {
 	} else {
 		observer = tr.observe(s.oldAddr)
 	}
+
+	if tr.prepare != nil {
+		tr.prepare()
+	}
+	time.Sleep(f.stall.phase)
 
 	earlierLogins := tr.front.Accepted()
 	began := tr.play()
@@ -86,6 +93,8 @@ func (tr *trial) planFault() {
 		fallthrough
 	case hangs:
 		tr.at(0, func() { tr.link.Stall(wake) })
+	case stalls:
+		tr.at(0, func() { tr.link.Stall(tr.stall.length) })
 	case cannotCommit:
 		var resume func()
 		tr.at(0, func() { resume = tr.site.stopCommits(time.Now().Add(wake)) })
@@ -98,6 +107,9 @@ func (tr *trial) planFault() {
 
 // startFront returns the address for the nodes, and plans the move.
 func (tr *trial) startFront() (addr string) {
+	if tr.fault == stalls {
+		return tr.startStallFront()
+	}
 	var move func()
 	switch tr.route {
 	case nameMoves:
@@ -140,22 +152,11 @@ func (tr *trial) startProxy() (addr string, move func()) {
 // startPooler starts a PgBouncer with a place for each node, as the manual advises. All places are connected,
 // as they are after a busy moment.
 func (tr *trial) startPooler() (addr string, move func()) {
-	servers.Need(tr.t, "pgbouncer")
 	size, name := len(tr.nodeNames()), startLink(tr.t, tr.link.Addr())
-	pooler := startServer(tr.t, func(settings ...string) (*servers.PgBouncer, error) {
-		return servers.StartPgBouncer(&servers.Postgres{Addr: name.Addr()}, settings...)
-	}, fmt.Sprint("default_pool_size = ", size), fmt.Sprint("min_pool_size = ", size), "server_connect_timeout = 2")
+	pooler := tr.startPgBouncer(name.Addr(), fmt.Sprint("default_pool_size = ", size), fmt.Sprint("min_pool_size = ", size), "server_connect_timeout = 2")
 	if tr.fault == fallsSilent { // its dials fail
 		tr.at(0, func() { name.Redirect(servers.FreeAddr()) })
 	}
-	// PgBouncer 1.18 crashes if the server answers a cancel request that pgx has given up. Restart it, as a
-	// service manager would.
-	tr.at(tr.wake+1, func() {
-		if log := pooler.LogTail(200); strings.Contains(log, "bad client state") {
-			tr.t.Log("PgBouncer has crashed:", log)
-			must(tr.t, pooler.Restart())
-		}
-	})
 	return tr.startFrontProxy(pooler.Addr).Addr(), func() {
 		// When a name moves, PgBouncer retires each connection after its transaction. A reload does that too, but
 		// also allows one connection beyond the pool's size, which would hide a pool that is full of silent ones.
@@ -165,6 +166,23 @@ func (tr *trial) startPooler() (addr string, move func()) {
 		must(tr.t, pooler.Repoint(&servers.Postgres{Addr: tr.site.newAddr}))
 		must(tr.t, syscall.Kill(pooler.PIDs()[0], syscall.SIGHUP))
 	}
+}
+
+func (tr *trial) startPgBouncer(upstream string, settings ...string) *servers.PgBouncer {
+	servers.Need(tr.t, "pgbouncer")
+	pooler := startServer(tr.t, func(settings ...string) (*servers.PgBouncer, error) {
+		return servers.StartPgBouncer(&servers.Postgres{Addr: upstream}, settings...)
+	}, settings...)
+	// PgBouncer 1.18 crashes if the server answers a cancel request that pgx has given up. Restart it, as a
+	// service manager would.
+	wake := max(tr.wake, int(math.Ceil(tr.stall.length.Seconds())))
+	tr.at(wake+1, func() {
+		if log := pooler.LogTail(200); strings.Contains(log, "bad client state") {
+			tr.t.Log("PgBouncer has crashed:", log)
+			must(tr.t, pooler.Restart())
+		}
+	})
+	return pooler
 }
 
 // startCluster returns when the child runs, and each node has renewed its session.

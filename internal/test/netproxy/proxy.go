@@ -28,6 +28,7 @@ type Proxy struct {
 	ignored    atomic.Int64 // connections that were made during a cut
 	accepted   atomic.Int64
 	roundTrip  atomic.Int64 // a time.Duration
+	loginTime  atomic.Int64 // a time.Duration
 	stallEnd   atomic.Pointer[time.Time]
 	closing    chan struct{} // closed by Close
 
@@ -124,6 +125,7 @@ func (p *Proxy) serve(client net.Conn) {
 		_, _ = io.Copy(io.Discard, client)
 		return
 	}
+	p.delayLogin()
 	server, err := net.Dial("tcp", *p.upstream.Load())
 	if err != nil {
 		return

@@ -9,6 +9,28 @@ import (
 // SetRoundTrip delays what is sent from now on by half of d in each direction. A dial is not delayed.
 func (p *Proxy) SetRoundTrip(d time.Duration) { p.roundTrip.Store(int64(d)) }
 
+// SetLoginTime delays the start of each new connection by d. As on a server that hangs, d does not pass in a stall
+// that has already begun.
+func (p *Proxy) SetLoginTime(d time.Duration) { p.loginTime.Store(int64(d)) }
+
+func (p *Proxy) delayLogin() {
+	wait := time.Duration(p.loginTime.Load())
+	if end := p.stallEnd.Load(); end != nil && wait > 0 {
+		wait += max(0, time.Until(*end))
+	}
+	p.sleep(wait)
+}
+
+// sleep returns early if the proxy is closed.
+func (p *Proxy) sleep(d time.Duration) {
+	if d > 0 {
+		select {
+		case <-time.After(d):
+		case <-p.closing:
+		}
+	}
+}
+
 // Stall holds back what is sent during the next d, as a server does that hangs. Nothing is lost.
 func (p *Proxy) Stall(d time.Duration) {
 	end := time.Now().Add(d)
@@ -41,12 +63,7 @@ func (p *Proxy) copyDelayed(to io.Writer, from io.Reader) {
 	}()
 
 	for c := range chunks {
-		if wait := time.Until(c.due); wait > 0 {
-			select {
-			case <-time.After(wait):
-			case <-p.closing:
-			}
-		}
+		p.sleep(time.Until(c.due))
 		if _, err := to.Write(c.data); err != nil {
 			to = io.Discard
 		}

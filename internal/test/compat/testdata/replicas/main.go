@@ -31,6 +31,7 @@ import (
 var (
 	clusterURL = flag.String("url", "", "the cluster")
 	copyFrom   = flag.String("copy-from", "", "without nodes, a cluster whose records are copied first")
+	occupy     = flag.Int("occupy", 0, "without nodes, only hold this many PostgreSQL sessions")
 	nameServer = flag.String("name-server", "", "the TCP address of the name server")
 	ownClient  = flag.Bool("own-client", false, "pass a client to the store instead of the URL")
 	ttl        = flag.Duration("ttl", store.DefaultTTL, "the TTL")
@@ -45,7 +46,10 @@ func main() {
 		return new(net.Dialer).DialContext(ctx, "tcp", *nameServer)
 	}}
 
-	if flag.NArg() == 0 {
+	for range *occupy {
+		go func() { _, _ = must(sql.Open("pgx", *clusterURL)).Begin() }()
+	}
+	if flag.NArg() == 0 && *occupy == 0 {
 		observe(must(open(*clusterURL)).Store())
 	}
 	for _, name := range flag.Args() {
@@ -85,6 +89,7 @@ func open(rawURL string, opts ...store.Option) (*store.Cluster, error) {
 	scheme, _, _ := strings.Cut(rawURL, ":")
 	return map[string]func(string, ...store.Option) (*store.Cluster, error){
 		"etcd": etcd.Open, "kubernetes": kubernetes.Open, "mysql": mysql.Open, "nats": nats.Open, "postgres": postgres.Open, "redis": redis.Open,
+		"rediss": redis.Open,
 	}[scheme](rawURL, opts...)
 }
 
