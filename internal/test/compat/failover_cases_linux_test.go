@@ -49,7 +49,7 @@ type failOver struct {
 	keepsChild bool // no child may be stopped
 }
 
-// fixedFailOvers run in CI. Release 0.8 fails most of them.
+// fixedFailOvers run in CI. Release 0.8 fails most of the fail-overs, and 0.9 the stalls.
 var fixedFailOvers = []failOver{
 	{server: "postgres", fault: hangs, route: proxySwitches, move: 5, wake: 9, lateNode: true},
 	{server: "redis", ownClient: true, fault: cannotCommit, route: proxyRefuses, move: 7, wake: 14, lateNode: true},
@@ -63,6 +63,10 @@ var fixedFailOvers = []failOver{
 	{server: "postgres", ownClient: true, fault: hangs, route: proxyHolds, move: 12, wake: 9, lateNode: true},
 	{server: "postgres", fault: fallsSilent, route: pgBouncer, move: 6},
 	{server: "postgres", fault: cannotCommit, route: nameMoves, move: 7, wake: 99, isCrowd: true, ridesOut: true, lateNode: true},
+
+	{server: "redis", fault: stalls, stall: stall{length: milliseconds(4300), condition: rotated}, keepsChild: true},
+	{server: "mysql", fault: stalls, stall: stall{length: milliseconds(4300), condition: slowLogin, delay: seconds(2)}, keepsChild: true},
+	{server: "postgres", fault: stalls, stall: stall{length: milliseconds(4300), condition: supavisorFull}, keepsChild: true},
 }
 
 func drawFailOver(seed uint64) failOver {

@@ -17,7 +17,7 @@ var (
 	failOverSeed    = flag.Uint64("failover-seed", suite.FirstSeed(), "the seed of the first drawn fail-over or stall")
 	failOverBase    = flag.String("failover-base", published[len(published)-1].name, "the release to compare with, 0.7 or later")
 	failOverSubject = flag.String("failover-subject", current.name, "the release to test")
-	failOversAtOnce = flag.Int("failovers-at-once", 12, "how many fail-overs run side by side")
+	failOversAtOnce = flag.Int("failovers-at-once", len(fixedFailOvers), "how many fail-overs run side by side")
 	failOverLogs    = flag.Bool("failover-logs", false, "print the logs of the nodes")
 )
 
