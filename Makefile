@@ -163,7 +163,7 @@ SOAK_TESTS := vet race plain pods systemd docker programs oldest-root oldest-oth
 SIMULATIONS := leasing coordinator stories
 SOAK_SEEDS := properties $(addprefix safety-,$(SIMULATIONS)) $(addprefix waits-,$(SIMULATIONS))
 SOAK_LABS := $(addprefix faults-,embedded postgres crowd mysql etcd) $(addprefix cron-,embedded postgres etcd) \
-	$(addprefix routine-,postgres mysql etcd) $(addprefix ride-out-,postgres mysql etcd) quorum ports sick fail-overs
+	$(addprefix routine-,postgres mysql etcd) $(addprefix ride-out-,postgres mysql etcd) quorum ports sick fail-overs stalls
 SOAK_PARTS := $(addprefix soak-,$(SOAK_TESTS) $(SOAK_SEEDS) $(SOAK_LABS))
 .PHONY: soak-parts $(SOAK_PARTS)
 $(SOAK_PARTS): CHECK := soak
@@ -238,9 +238,11 @@ soak-ports:
 soak-sick:
 	$(TEST) ./internal/test/lab -v -run ^TestSickHost -sick-for 150s
 
-# 0.7 followed a fail-over better than 0.8.
 soak-fail-overs:
-	$(TEST) ./internal/test/compat -v -run ^TestFailOvers -failovers 300 -failovers-at-once 14 -failover-base 0.7
+	$(TEST) ./internal/test/compat -v -run ^TestFailOvers -failovers 300 -failovers-at-once 14 -failover-base 0.9
+# 0.8 stopped fewer children in a stall than 0.9.
+soak-stalls:
+	$(TEST) ./internal/test/compat -v -run ^TestFailOvers -stalls 100 -failovers-at-once 10 -failover-base 0.8
 
 # Go fuzzes one target at a time. A target that fails does not stop the others. By default, Go spends
 # up to a minute on shortening each new input, which can take all of a target's time.
