@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -51,7 +52,7 @@ func (s *server) join(_ context.Context, name string) (node, func()) {
 		records = store.NewPoller(source{client, s.mirror}, 0)
 	}
 
-	cluster, err := store.New(&distantStore{Store: records, server: s}, store.Options{
+	cluster, err := store.New(&distantStore{Store: records, client: client, server: s}, store.Options{
 		Name:    name,
 		TTL:     s.config.ttl(),
 		RideOut: s.config.RideOut,
@@ -148,6 +149,7 @@ func (s *server) close() {
 // a switch-over, it says that the server may have lost writes.
 type distantStore struct {
 	store.Store
+	client *storetest.Client // below Store
 	server *server
 	term   atomic.Int32 // the switch-overs before the last watch, plus one; zero before the first watch
 }
@@ -164,6 +166,24 @@ func (s *distantStore) Swap(ctx context.Context, records ...store.Record) error 
 		s.server.recordRest(r)
 	}
 	return s.Store.Swap(ctx, records...)
+}
+
+// Server implements [hooks.Prober]. A switch-over has fenced the former primary, so no probe finds another.
+func (s *distantStore) Server() string { return fmt.Sprint("primary ", s.term.Load()) }
+
+// Credential implements [hooks.Prober].
+func (*distantStore) Credential(context.Context) string { return "" }
+
+// Probe implements [hooks.Prober]. Its empty write suffers the faults of the node's link and of the server.
+func (s *distantStore) Probe(ctx context.Context, key string, moveTo func(hooks.Answer) bool) error {
+	time.Sleep(2 * s.server.config.Latency)
+	if err := s.client.Swap(ctx); err != nil {
+		return err
+	}
+	answer := hooks.Answer{Server: s.Server()}
+	s.server.Edit(func(values map[string]string) { answer.Value = values[key] })
+	moveTo(answer)
+	return nil
 }
 
 // CrowdSize implements [hooks.CrowdSizer].

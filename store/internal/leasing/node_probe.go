@@ -135,7 +135,7 @@ func (n *Node) routineProbeAt() Instant {
 
 	// A node that is neither holder nor heir in a crowd, or only looks, is in the right place while the holders renew.
 	// After a new snapshot they get a moment to come back too.
-	silentAt := max(n.lastAwake.at.Add(idleWatchTimeout(ttl)), n.watch.syncedAt.Add(answerLifetime)).Add(n.loginTurn())
+	silentAt := max(n.lastAwake.at.Add(ttl/2), n.watch.syncedAt.Add(answerLifetime)).Add(n.loginTurn())
 	switch last := n.lastAwake.session; {
 	case n.now < n.location.doubtUntil:
 		return p.nextAt(probeInterval(ttl))

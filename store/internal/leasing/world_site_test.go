@@ -22,6 +22,12 @@ type server struct {
 	commitsAt time.Duration // it answers reads and logins, but writes wait until then
 }
 
+func (s *server) snapshot() []Record {
+	all := slices.Collect(maps.Values(s.records))
+	sortBy(all, Record.Key)
+	return all
+}
+
 // loginFault is what happens to a login.
 type loginFault int
 
@@ -50,7 +56,7 @@ type link struct {
 	strayFor time.Duration // after its move, half of its logins lead back for this long
 	movedAt  time.Duration
 
-	probes, denials, moves int
+	probes, moves int
 }
 
 const (
@@ -118,11 +124,7 @@ func (w *world) watchOn(p *process, s *server) {
 		l.on, l.name = s, w.nameOf(s)
 	}
 	p.watchHangs = false
-	var all []Record
-	for _, key := range slices.Sorted(maps.Keys(s.records)) {
-		all = append(all, s.records[key])
-	}
-	w.report(p, Changes{All: true, Server: l.name, Records: all})
+	w.report(p, Changes{All: true, Server: l.name, Records: s.snapshot()})
 }
 
 // nameOf returns the name under which a server answers a new connection.
@@ -209,9 +211,7 @@ func (w *world) followPrimary(p *process, do Ready) {
 	w.say(p, "probes")
 	l.probes++
 	w.logIn(p, func() bool { return true }, func(s *server, outcome ProbeOutcome) {
-		if result.Outcome = outcome; outcome == ProbeDenied {
-			l.denials++
-		} else if s != nil {
+		if result.Outcome = outcome; s != nil {
 			result.Server, result.Session = w.nameOf(s), s.records[do.Probe.Key]
 		}
 		w.input(p, w.delay(), func() {

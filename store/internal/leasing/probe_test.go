@@ -1,0 +1,248 @@
+package leasing
+
+import (
+	"maps"
+	"slices"
+	"testing"
+	"time"
+)
+
+// onSite runs a scene with several seeds. It gets a settled cluster with one id, and that id's holder.
+func onSite(t *testing.T, nodes int, scene func(t *testing.T, w *world, holder *process)) {
+	t.Helper()
+	for seed := range uint64(5) {
+		w := newSite(seed, nodes, 1, 0, nil)
+		scene(t, w, w.children()[0])
+		for _, v := range w.broken {
+			t.Errorf("seed %d: %v", seed, v)
+		}
+	}
+}
+
+// children returns the processes that have a lease of the first id.
+func (w *world) children() []*process {
+	return slices.DeleteFunc(slices.Clone(w.nodes), func(p *process) bool { return !p.has(w.ids[0], w.now) })
+}
+
+func (w *world) standbyOf(holder *process) *process {
+	return w.nodes[slices.IndexFunc(w.nodes, func(p *process) bool { return p != holder })]
+}
+
+// wantOneChild runs the world for a while, and accepts no excuse for a second child.
+func (w *world) wantOneChild(d time.Duration) {
+	for end := w.now + d; w.now < end; w.run(w.now + 100*time.Millisecond) {
+		if len(w.children()) > 1 {
+			w.breaks(ruleOneChild, "two children run")
+			return
+		}
+	}
+}
+
+func (w *world) spoilLogins(fault loginFault, nodes ...*process) {
+	for _, p := range nodes {
+		p.link.fault, p.link.faultUntil = fault, forEver
+	}
+}
+
+func (w *world) total(of func(*link) int) (sum int) {
+	for _, p := range w.nodes {
+		sum += of(p.link)
+	}
+	return sum
+}
+
+func probes(l *link) int { return l.probes }
+
+// Rule Ask.
+func TestPrimaryThatNeverHangsIsLeft(t *testing.T) {
+	for _, name := range []string{"", "unnamed"} {
+		onSite(t, 3, func(t *testing.T, w *world, holder *process) {
+			w.site.commonName = name
+			w.failOver(0, false, 0)
+			w.wantOneChild(routineInterval + time.Second)
+			if w.checkSettled(w.site.next); w.site.stops > 0 {
+				t.Error("the child was stopped")
+			}
+		})
+	}
+}
+
+// Rule Ask.
+func TestHolderLeavesAFormerPrimaryBeforeALateNodeTakesOver(t *testing.T) {
+	onSite(t, 3, func(_ *testing.T, w *world, _ *process) {
+		w.run(routineInterval)
+		w.failOver(longestStall, true, 20*time.Second)
+		w.after(20*time.Second, func() { w.boot(lateHost, 1) })
+		w.wantOneChild(time.Minute)
+		w.checkSettled(w.site.next)
+	})
+}
+
+// The holder reaches the new primary in time to keep its lease. The old primary wakes when the standby's logins have
+// just begun to work, and the holder's session there has long been silent.
+func TestLeaseBeginsOnlyAfterAProbeAfterAnOutage(t *testing.T) {
+	onSite(t, 2, func(_ *testing.T, w *world, holder *process) {
+		standby := w.standbyOf(holder)
+		standby.link.loginTime = 3 * time.Second
+		standby.link.lag = 11 * time.Second
+		w.failOver(11*time.Second, true, 0)
+		holder.link.on = nil // its old connection is gone
+		holder.link.watched = nil
+		w.watchOn(holder, w.site.next)
+		w.site.old.commitsAt = 0 // its last renewal is not stored late
+		w.wantOneChild(time.Minute)
+		w.checkSettled(w.site.next)
+	})
+}
+
+// Rule Ask first.
+func TestLeaseWaitsForAProbeForAtMostATTL(t *testing.T) {
+	for fault, wait := range map[loginFault]time.Duration{loginWorks: 0, loginFull: 0, loginDenied: worldTTL, loginHeld: worldTTL} {
+		onSite(t, 3, func(t *testing.T, w *world, _ *process) {
+			w.spoilLogins(fault, w.nodes...)
+			w.site.old.answersAt = w.now + 2*worldTTL
+			if w.run(w.site.old.answersAt + wait - time.Second); len(w.children()) > 0 {
+				t.Errorf("with fault %d, the child is back a second early", fault)
+			}
+			w.run(w.now + 4*time.Second)
+			w.checkSettled(w.site.old)
+		})
+	}
+}
+
+// Rule Stay together.
+func TestHolderThatCannotLogInStopsIfAPeerHasNotComeBack(t *testing.T) {
+	for _, fault := range []loginFault{loginRefused, loginDenied, loginHeld} {
+		onSite(t, 2, func(t *testing.T, w *world, holder *process) {
+			w.spoilLogins(fault, holder)
+			w.failOver(longestStall, true, 0)
+			w.watchOn(w.standbyOf(holder), w.site.next)
+			if w.run(w.now + longestStall + time.Second); w.site.stops > 0 {
+				t.Error("the stall itself has stopped the child")
+			}
+			w.run(w.now + worldTTL)
+			w.wantOneChild(5 * time.Minute)
+
+			holder.link.faultUntil = 0
+			w.wantOneChild(worldTTL + time.Minute)
+			w.checkSettled(w.site.next)
+		})
+	}
+}
+
+// Rule Stay together.
+func TestNodeWithAStaleNameRunsNoChildBehindAPeerThatHasMoved(t *testing.T) {
+	onSite(t, 3, func(_ *testing.T, w *world, holder *process) {
+		w.standbyOf(holder).link.lag = followTime
+		w.failOver(0, false, 0)
+		w.wantOneChild(followTime + worldTTL)
+		w.checkSettled(w.site.next)
+	})
+}
+
+func TestNodeThatIsLeftBehindLeavesTheWorkToOneThatCanLogIn(t *testing.T) {
+	onSite(t, 3, func(t *testing.T, w *world, holder *process) {
+		w.spoilLogins(loginDenied, holder)
+		w.site.old.answersAt = w.now + longestStall
+		w.crashes(w.standbyOf(holder))
+		w.wantOneChild(time.Minute)
+		if w.checkSettled(w.site.old); slices.Contains(w.children(), holder) {
+			t.Error("the holder runs its child")
+		}
+	})
+}
+
+func TestDeathBeforeAStallStopsNoChild(t *testing.T) {
+	onSite(t, 3, func(t *testing.T, w *world, holder *process) {
+		w.spoilLogins(loginDenied, w.nodes...)
+		w.crashes(w.standbyOf(holder))
+		w.run(w.now + worldTTL*3/4)
+		w.site.old.answersAt = w.now + longestStall
+		if w.run(w.now + time.Minute); w.site.stops > 0 {
+			t.Error("the child was stopped")
+		}
+	})
+}
+
+func TestDeniedPasswordIsTriedAgainOnlyWhenItHasChanged(t *testing.T) {
+	onSite(t, 3, func(t *testing.T, w *world, holder *process) {
+		w.spoilLogins(loginDenied, w.nodes...)
+		w.after(5*time.Minute, func() { w.site.old.answersAt = w.now + longestStall })
+		w.run(10 * time.Minute)
+		for _, p := range w.nodes {
+			if p.link.probes > 1 {
+				t.Errorf("%s has logged in for %d probes", p.name, p.link.probes)
+			}
+		}
+		holder.link.password++
+		if w.run(w.now + routineInterval); holder.link.probes != 2 {
+			t.Errorf("the holder has logged in for %d probes, want 2", holder.link.probes)
+		}
+	})
+}
+
+func TestStaleNameLeadsNoNodeBack(t *testing.T) {
+	onSite(t, 3, func(t *testing.T, w *world, holder *process) {
+		w.failOver(worldTTL, true, 0)
+		w.run(w.now + 2*worldTTL)
+		w.site.backAt = w.now
+		w.site.next.commitsAt = w.now + 3500*time.Millisecond // which causes probes
+		w.spoilLogins(loginHeld, w.nodes...)                  // a reconnect may go either way
+		for _, p := range w.nodes {
+			p.link.faultUntil = w.now + longestStall
+		}
+		w.run(w.now + 2*worldTTL)
+		w.checkSettled(w.site.next)
+
+		// It is a switch back after all.
+		w.site.old.records = maps.Clone(w.site.next.records)
+		w.wantOneChild(time.Minute)
+		w.checkSettled(w.site.old)
+	})
+}
+
+func TestGroupBehindOneAddressIsNoFailOver(t *testing.T) {
+	onSite(t, 3, func(t *testing.T, w *world, _ *process) {
+		w.site.isGroup = true
+		w.run(10 * time.Minute)
+		if moves := w.total(func(l *link) int { return l.moves }); moves > 0 || w.total(probes) < 9 {
+			t.Errorf("%d moves after %d probes", moves, w.total(probes))
+		}
+	})
+}
+
+func TestHolderStaysWithNodesThatCannotFollowIt(t *testing.T) {
+	onSite(t, 3, func(_ *testing.T, w *world, holder *process) {
+		older := w.standbyOf(holder)
+		older.link.name = ""
+		w.report(older, Changes{All: true, Records: w.site.old.snapshot()})
+		w.run(w.now + worldTTL)
+		w.failOver(0, false, 0)
+		w.wantOneChild(5 * time.Minute)
+		w.checkSettled(w.site.old)
+	})
+}
+
+func TestProbesDoNotGrowWithTheCluster(t *testing.T) {
+	for _, size := range []struct{ nodes, ids int }{{3, 1}, {12, 12}, {30, 1}} {
+		w := newSite(1, size.nodes, size.ids, 0, nil)
+		w.run(2 * time.Minute)
+		holders := 0
+		for _, p := range w.nodes {
+			if p.IsHolding() {
+				holders++
+			}
+		}
+		for name, fault := range map[string]func(){
+			"a stall":       func() { w.site.old.answersAt = w.now + longestStall },
+			"a silent node": func() { w.crashes(w.standbyOf(w.children()[0])) },
+		} {
+			before := w.total(probes)
+			fault()
+			w.run(w.now + routineInterval*5/6)
+			if more := w.total(probes) - before - holders; more > 7 {
+				t.Errorf("%+v: %s causes %d probes beside the routine ones", size, name, more)
+			}
+		}
+	}
+}
