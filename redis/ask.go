@@ -39,13 +39,7 @@ func (l *locator) dialHost(ctx context.Context, host string, login credentials, 
 		*limit = max(*limit, *limit<<min(timeouts, 2)) // negative values have special meanings
 	}
 	ctx, stop := context.WithCancel(ctx)
-	o.Dialer = func(dialing context.Context, network, addr string) (net.Conn, error) {
-		conn, err := l.dial(dialing, network, addr)
-		if err == nil { // closing the client during a request would make go-redis log a line
-			context.AfterFunc(ctx, func() { _ = conn.Close() })
-		}
-		return conn, err
-	}
+	o.Dialer = closingWith(ctx, l.dial)
 	client = newClient(o)
 	return client, func() {
 		_ = client.Close()

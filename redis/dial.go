@@ -66,6 +66,20 @@ func (fullHook) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 	}
 }
 
+type dialer = func(ctx context.Context, network, addr string) (net.Conn, error)
+
+// closingWith returns a dialer whose connections are closed when life ends. That interrupts a request. Closing the
+// client would do so too, but makes go-redis log a line.
+func closingWith(life context.Context, dial dialer) dialer {
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := dial(ctx, network, addr)
+		if err == nil {
+			context.AfterFunc(life, func() { _ = conn.Close() })
+		}
+		return conn, err
+	}
+}
+
 // dialReport is called when an address has accepted a connection, and again after the TLS handshake.
 type dialReport func(net.Conn, redial.Lookup)
 

@@ -6,7 +6,6 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"highlander/internal/connect/redial"
 	"highlander/internal/hooks"
 )
 
@@ -41,12 +40,15 @@ func (s *redisStore) Credential(ctx context.Context) (password string) {
 // Probe implements [hooks.Prober]. It asks with a client of its own, because a pool would use an old connection. A
 // subscription and its pool cost two more logins, so it opens those only for a move.
 func (s *redisStore) Probe(ctx context.Context, key string, moveTo func(hooks.Answer) bool) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	o := s.source.standalone()
+	patience := 2 * max(timeout, o.ReadTimeout)
 	client := newClient(&redis.Options{
-		Network: o.Network, Addr: o.Addr, Dialer: o.Dialer, OnConnect: o.OnConnect, Protocol: o.Protocol, DB: o.DB,
+		Network: o.Network, Addr: o.Addr, Dialer: closingWith(ctx, o.Dialer), OnConnect: o.OnConnect, Protocol: o.Protocol, DB: o.DB,
 		Username: o.Username, Password: o.Password, CredentialsProvider: o.CredentialsProvider,
 		CredentialsProviderContext: o.CredentialsProviderContext, StreamingCredentialsProvider: o.StreamingCredentialsProvider,
-		DialTimeout: redial.Limit, ReadTimeout: redial.Limit, MaxRetries: -1, DialerRetries: 1,
+		DialTimeout: patience, ReadTimeout: patience, MaxRetries: -1, DialerRetries: 1,
 		DisableIdentity: true, MaintNotificationsConfig: withoutMaintenance(),
 	})
 

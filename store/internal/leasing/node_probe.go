@@ -2,8 +2,8 @@ package leasing
 
 import "time"
 
-// The methods in this file keep a node from staying on a former primary that still accepts writes (rules Ask,
-// Ask first and Stay together). They do nothing unless the driver names the server in Changes.Server.
+// The methods in this file keep a node from staying on a former primary that still accepts writes (rules Ask and
+// Ask first). They do nothing unless the driver names the server in Changes.Server.
 
 // HandleProbe applies the result of the probe that Ready has asked for. If it returns true, the driver must keep the
 // probe's connection until Ready.Switch.
@@ -11,19 +11,21 @@ func (n *Node) HandleProbe(r ProbeResult) (moves bool) {
 	if n.prober.awaitedUntil != 0 {
 		n.agenda.markAll(n.ids)
 	}
-	isElsewhere := r.Outcome == ProbeAnswered && n.isElsewhere(r)
-	if isElsewhere {
+	hasFailed := r.Outcome == ProbeFailed || r.Outcome == ProbeDenied
+	switch {
+	case r.Outcome != ProbeAnswered:
+	case n.isElsewhere(r):
 		moves = n.now < n.absentees.followUntil || n.location.mayMoveTo(r.Server, n.now)
-	} else if r.Outcome == ProbeAnswered {
+		hasFailed = !moves // the answer says nothing about this node's server
+	default:
 		n.location.confirm()
 	}
-
-	// An answer from a server that the node does not go to says nothing about its own server.
-	n.prober.end(r, r.Outcome < ProbeBusy || isElsewhere && !moves, n.now)
-	if !n.prober.hasFailed && n.now >= n.outage.after(failOverTime) {
+	n.prober.end(r, hasFailed, n.now)
+	if !hasFailed && n.now >= n.outage.after(failOverTime) {
 		n.absentees.stopAwaiting()
 	}
 
+	// Wait for the announcement only if the server is likely to store it.
 	switch {
 	case moves && n.isRenewing():
 		n.location.beginMove(n.now.Add(n.pace.repeatInterval(true) + n.pace.last))
@@ -42,88 +44,64 @@ func (n *Node) isElsewhere(r ProbeResult) bool {
 	if n.prober.beganAt < n.location.leftAt { // the node has reconnected meanwhile
 		return false
 	}
-	isRecent := n.isRenewing() && n.prober.beganAt >= n.outage.changedAt && n.now.Sub(n.prober.beganAt) < probeInterval(n.config.TTL)
-	return r.Session.session.Beat < n.prober.beat || !isRecent && r.Server != n.location.server
+	lacksRenewal := r.Session.session.Beat < n.prober.beat
+	probeIsRecent := n.prober.beganAt >= max(n.outage.changedAt, n.now.Add(-probeInterval(n.config.TTL)))
+	renewalIsRecent := n.isRenewing() && probeIsRecent
+	return lacksRenewal || !renewalIsRecent && r.Server != n.location.server
 }
 
 // isRenewing reports whether this node's last confirmed renewal is at most a few seconds old.
 func (n *Node) isRenewing() bool { return n.HasSession() && !n.IsResting() && !n.outage.isOn }
 
-// noteFailure records that a request has failed or timed out.
-func (n *Node) noteFailure() {
-	if !n.HasSession() || n.location.server == "" && n.watch.synced {
-		return
-	}
-	if !n.outage.isOn {
-		for _, s := range n.sessions.relevant() {
-			// The failure comes up to a watch's timeout after the outage began.
-			if n.isPeer(s) && s.isLive() && n.now < n.missingAt(s).Add(n.watch.timeout) {
-				n.absentees.await(s)
-			}
+// lookOutAt returns from when this node probes on behalf of the whole cluster: for failOverTime after an outage, and
+// after a peer has gone missing. Only the first node that is not missing does so, because the others follow when it
+// moves.
+func (n *Node) lookOutAt() Instant {
+	firstAt, suspectsAt := Instant(0), Never
+	suspect := func(from Instant) {
+		if n.now < from.Add(failOverTime) {
+			suspectsAt = min(suspectsAt, from)
 		}
 	}
-	n.outage.noteFailure(n.now)
-}
-
-func (n *Node) isPeer(s *session) bool { return s.Node != "" && s.Node != n.config.Name && !s.defunct }
-
-// missingAt returns when another node counts as missing, unless it renews first. This node's own outage does not
-// count towards that silence.
-func (n *Node) missingAt(s *session) Instant {
-	silentFrom := max(s.silentFrom(s.changedAt), n.outage.changedAt)
-	return silentFrom.Add(idleWatchTimeout(n.sessions.timeout(s)) + n.pace.slowLatency())
-}
-
-// absentAt returns when the first node that was renewing before an outage counts as not having come back.
-func (n *Node) absentAt() Instant {
-	at := Never
-	for _, s := range n.absentees.awaited {
-		at = min(at, n.missingAt(&s))
-	}
-	return at
-}
-
-// lookOutAt returns from when this node probes on behalf of the whole cluster: after an outage, and while a peer is
-// missing. Only the first node that is not missing does so, because the others follow when it moves. Holders come
-// first.
-func (n *Node) lookOutAt() Instant {
-	self, firstAt, suspectsAt := n.own.current, Instant(0), Never
-	if n.now < n.outage.after(failOverTime) {
-		suspectsAt = 0
+	if n.outage.failedAt != 0 {
+		suspect(n.outage.after(0))
 	}
 	for _, s := range n.sessions.relevant() {
 		switch {
-		case !n.isPeer(s) || s.Closed:
+		case !n.isPeer(s) || s.Closed || s.endedBeforeSync:
 		case !s.Ended:
-			suspectsAt = min(suspectsAt, n.missingAt(s))
-			isAhead := s.holdsAny() && !self.holdsAny() || s.holdsAny() == self.holdsAny() && s.key < self.key
-			if s.Probes && isAhead {
+			if suspect(n.missingAt(s)); s.Probes && s.looksOutBefore(n.own.current) {
 				firstAt = max(firstAt, n.missingAt(s))
 			}
 		case n.sessions.census.peers[s.Node] == 0: // expired, and not back with a new session
-			suspectsAt = 0
+			suspect(s.changedAt)
 		}
 	}
 	return max(firstAt, suspectsAt)
 }
 
+// looksOutBefore orders the sessions for lookOutAt: holders first, and then by key.
+func (s *session) looksOutBefore(other *session) bool {
+	if s.holdsAny() != other.holdsAny() {
+		return s.holdsAny()
+	}
+	return s.key < other.key
+}
+
 // neededProbeAt returns when the next probe is due on which a lease may depend.
 func (n *Node) neededProbeAt() Instant {
-	p, at := &n.prober, Never
-	soon := func(pause time.Duration, news Instant) Instant {
-		if p.beganAt < news {
-			return news
-		}
-		return p.nextAt(pause)
-	}
+	p, at, interval := &n.prober, Never, probeInterval(n.config.TTL)
 	if n.now < p.awaitedUntil {
-		at = soon(answerLifetime, n.outage.changedAt)
+		at = p.nextAfter(n.outage.changedAt, answerLifetime)
 	}
 	if n.now < n.absentees.followUntil {
-		at = min(at, soon(probeInterval(n.config.TTL), n.absentees.movedAt.Add(n.loginTurn())))
+		at = min(at, p.nextAfter(n.absentees.movedAt.Add(n.loginTurn()), interval))
 	}
-	if !n.IsResting() {
-		at = min(at, max(n.absentAt(), soon(probeInterval(n.config.TTL), n.outage.changedAt)))
+	switch {
+	case !n.IsResting():
+		return min(at, max(n.absentAt(), p.nextAfter(n.outage.changedAt, interval)))
+	case n.absentees.isLeftBehind:
+		return min(at, p.nextAt(patience(n.config.TTL)))
 	}
 	return at
 }
@@ -131,23 +109,26 @@ func (n *Node) neededProbeAt() Instant {
 // routineProbeAt returns when the next probe is due that is only a precaution.
 func (n *Node) routineProbeAt() Instant {
 	p, ttl := &n.prober, n.config.TTL
-	routineAt := p.nextAt(routineInterval - time.Duration(mix(uint64(p.beganAt))%uint64(routineInterval/6)))
+	jitter := time.Duration(mix(uint64(p.beganAt)) % uint64(routineInterval/6))
+	seldom, often := p.nextAt(routineInterval-jitter), p.nextAt(probeInterval(ttl))
 
-	// A node that is neither holder nor heir in a crowd, or only looks, is in the right place while the holders renew.
-	// After a new snapshot they get a moment to come back too.
-	silentAt := max(n.lastAwake.at.Add(ttl/2), n.watch.syncedAt.Add(answerLifetime)).Add(n.loginTurn())
+	// A node that rests or only looks is on the right server while the holders renew there. After a new snapshot, they
+	// get a moment to reconnect too.
+	silentAt := max(n.lastAwake.at.Add(ttl/2), n.watch.syncedAt.Add(time.Second)).Add(n.loginTurn())
 	switch last := n.lastAwake.session; {
 	case n.now < n.location.doubtUntil:
-		return p.nextAt(probeInterval(ttl))
-	case n.IsResting() && last != nil && last.isNamed():
+		return often
+	case !n.HasSession():
+		return max(silentAt, seldom)
+	case n.IsResting() && last != nil && last.isLive() && last.isNamed():
 		return max(silentAt, p.nextAt(patience(ttl)))
-	case n.IsResting() || !n.HasSession():
-		return max(silentAt, routineAt)
+	case n.IsResting():
+		return Never
 	case !n.IsHolding() || n.sessions.census.withoutProbes > 0:
 		// A node that makes no probes could not follow the holder, and would take over on the former primary.
-		routineAt = Never
+		seldom = Never
 	}
-	return min(routineAt, max(n.lookOutAt(), p.nextAt(probeInterval(ttl))))
+	return min(seldom, max(n.lookOutAt(), often))
 }
 
 // loginTurn returns how long this node lets the rest of a crowd log in first (rule Take turns).
@@ -178,7 +159,8 @@ func (n *Node) probe() Instant {
 		return at
 	}
 
-	n.ready.Probe = n.prober.begin(n.own.current, n.now >= neededAt, n.now)
+	isFirstSinceOutage := n.prober.beganAt < n.outage.changedAt
+	n.ready.Probe = n.prober.begin(n.own.current, n.now >= neededAt || isFirstSinceOutage, n.now)
 	return max(n.now, n.leftBehindAt()) // the probe may stay unanswered
 }
 
@@ -196,36 +178,4 @@ func (n *Node) askFirst() Instant {
 	}
 	n.prober.await(until)
 	return until
-}
-
-// leftBehindAt returns from when this node must run no child, because its peers may be on a new primary that it
-// cannot reach. They take its ids there a TTL after their arrival, and the child needs up to half a TTL to stop.
-func (n *Node) leftBehindAt() Instant {
-	at, ttl := Never, n.config.TTL
-	if n.location.isMoving {
-		return at
-	}
-	if n.now < n.absentees.followUntil {
-		at = n.absentees.movedAt.Add(ttl / 2)
-	}
-	if n.outage.isOn { // no peer can come back yet
-		return at
-	}
-
-	// Without a fail-over, the peers would have gone on with their old connections too.
-	loginPatience := idleWatchTimeout(ttl) + intervalPerLatency*n.pace.slowLatency()
-	return min(at, max(n.absentAt(), n.prober.failsAt(n.outage.changedAt, loginPatience)))
-}
-
-// stayTogether implements rule Stay together. It returns the time of the next check.
-func (n *Node) stayTogether() Instant {
-	at := n.leftBehindAt()
-	if n.absentees.setLeftBehind(n.now >= at) {
-		n.agenda.markAll(n.ids)
-		n.ready.LeftBehind = n.absentees.isLeftBehind && !n.IsResting()
-	}
-	if n.now >= at {
-		return Never // each renewal causes another check
-	}
-	return at
 }

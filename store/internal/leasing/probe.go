@@ -59,14 +59,14 @@ type prober struct {
 	awaitedUntil Instant // a lease waits for a probe until then (rule Ask first)
 
 	// denied is zero unless the server has rejected that credential, in the last probe. Each denial can lock the
-	// account. So only a probe that a lease depends on tries the credential again, and not before retryAt.
+	// account. So no routine probe tries that credential again, and no other probe does so before retryAt.
 	denied  Credential
 	retryAt Instant
 }
 
 func (p *prober) isRunning() bool { return p.endedAt == Never }
 
-// begin returns a new probe. self is nil if this node has no session.
+// begin returns a new probe. self is nil if this node has no session, and isNeeded is false for a routine probe.
 func (p *prober) begin(self *session, isNeeded bool, now Instant) *Probe {
 	p.beganAt, p.endedAt = now, Never
 	probe := &Probe{Key: SessionPrefix + "none", Denied: p.denied}
@@ -112,6 +112,14 @@ func (p *prober) failsAt(since Instant, patience time.Duration) Instant {
 // so that logins cannot keep a server overloaded.
 func (p *prober) nextAt(pause time.Duration) Instant {
 	return p.endedAt.Add(max(pause, min(2*p.took, 2*p.tookBefore, routineInterval)))
+}
+
+// nextAfter is nextAt for a probe that must have begun after some news. The first such probe need not wait.
+func (p *prober) nextAfter(news Instant, pause time.Duration) Instant {
+	if p.beganAt < news {
+		return news
+	}
+	return p.nextAt(pause)
 }
 
 // probeInterval returns the time between the probes of a node that suspects a fail-over. It must leave time to

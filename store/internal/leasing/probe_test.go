@@ -167,7 +167,6 @@ func TestDeathBeforeAStallStopsNoChild(t *testing.T) {
 func TestDeniedPasswordIsTriedAgainOnlyWhenItHasChanged(t *testing.T) {
 	onSite(t, 3, func(t *testing.T, w *world, holder *process) {
 		w.spoilLogins(loginDenied, w.nodes...)
-		w.after(5*time.Minute, func() { w.site.old.answersAt = w.now + longestStall })
 		w.run(10 * time.Minute)
 		for _, p := range w.nodes {
 			if p.link.probes > 1 {
@@ -221,6 +220,25 @@ func TestHolderStaysWithNodesThatCannotFollowIt(t *testing.T) {
 		w.wantOneChild(5 * time.Minute)
 		w.checkSettled(w.site.old)
 	})
+}
+
+// The record of an id that nobody wants any more names its last holder for ever.
+func TestLongDeadHolderCausesNoProbes(t *testing.T) {
+	for _, nodes := range []int{3, 15} {
+		w := newSite(1, nodes, 1, 0, nil)
+		holder := w.children()[0]
+		for _, p := range w.nodes {
+			if p != holder {
+				w.input(p, 0, func() { p.Release(p.ids.find(w.ids[0]).waiting[0].number) })
+			}
+		}
+		w.crashes(holder)
+		w.run(w.now + 2*time.Minute)
+		before := w.total(probes)
+		if w.run(w.now + 5*time.Minute); w.total(probes) > before {
+			t.Errorf("%d nodes make %d more probes", nodes, w.total(probes)-before)
+		}
+	}
 }
 
 func TestProbesDoNotGrowWithTheCluster(t *testing.T) {

@@ -238,6 +238,12 @@ func simulateSite(profile string, seed uint64, tell func(string)) (w *world) {
 
 var siteProfiles = map[string]func(*world){"stalls": (*world).playStalls, "fail-over": (*world).playFailOver}
 
+// In this run, all nodes of a crowd give their ids up, and so rest.
+func TestRestingNodeThatIsLeftBehindKeepsProbing(t *testing.T) {
+	const profile, seed = "fail-over", 8072
+	report(t, simulateSite(profile, seed, nil), profile, seed)
+}
+
 // TestOnePrimaryWhateverHappens simulates short stalls, which must stop no child, and fail-overs in which nothing
 // fences the former primary. To see what happens in one cluster:
 //

@@ -1,0 +1,70 @@
+package leasing
+
+// The methods in this file stop the work of a node that its peers may have left for a new primary (rule Stay together).
+
+// noteFailure records that a request has failed or timed out. At the start of an outage, it notes which peers must
+// come back from it.
+func (n *Node) noteFailure() {
+	if !n.HasSession() || n.location.server == "" && n.watch.synced {
+		return
+	}
+	if !n.outage.isOn {
+		for _, s := range n.sessions.relevant() {
+			// The failure comes up to a watch's timeout after the outage began.
+			if n.isPeer(s) && s.isLive() && n.now < n.missingAt(s).Add(n.watch.timeout) {
+				n.absentees.await(s)
+			}
+		}
+	}
+	n.outage.noteFailure(n.now)
+}
+
+func (n *Node) isPeer(s *session) bool { return s.Node != "" && s.Node != n.config.Name && !s.defunct }
+
+// missingAt returns when another node counts as missing, unless it renews first. This node's own outage does not
+// count towards that silence.
+func (n *Node) missingAt(s *session) Instant {
+	silentFrom := max(s.silentFrom(s.changedAt), n.outage.changedAt)
+	return silentFrom.Add(idleWatchTimeout(n.sessions.timeout(s)) + n.pace.slowLatency())
+}
+
+// absentAt returns when the first node that was renewing before an outage counts as not having come back.
+func (n *Node) absentAt() Instant {
+	at := Never
+	for _, s := range n.absentees.awaited {
+		at = min(at, n.missingAt(&s))
+	}
+	return at
+}
+
+// leftBehindAt returns from when this node must run no child, because its peers may be on a new primary that it
+// cannot reach. They take its ids there a TTL after their arrival, and the child needs up to half a TTL to stop.
+func (n *Node) leftBehindAt() Instant {
+	at, ttl := Never, n.config.TTL
+	if n.location.isMoving {
+		return at
+	}
+	if n.now < n.absentees.followUntil {
+		at = n.absentees.movedAt.Add(ttl / 2)
+	}
+	if n.outage.isOn { // no peer can come back yet
+		return at
+	}
+
+	// Without a fail-over, the peers would have gone on with their old connections too.
+	loginPatience := idleWatchTimeout(ttl) + intervalPerLatency*n.pace.slowLatency()
+	return min(at, max(n.absentAt(), n.prober.failsAt(n.outage.changedAt, loginPatience)))
+}
+
+// stayTogether implements rule Stay together. It returns the time of the next check.
+func (n *Node) stayTogether() Instant {
+	at := n.leftBehindAt()
+	if n.absentees.setLeftBehind(n.now >= at) {
+		n.agenda.markAll(n.ids)
+		n.ready.LeftBehind = n.absentees.isLeftBehind && !n.IsResting()
+	}
+	if n.now >= at {
+		return Never // each renewal causes another check
+	}
+	return at
+}
