@@ -173,6 +173,8 @@ func (n *Node) askFirst() Instant {
 	switch {
 	case n.location.isMoving:
 		return Never
+	case n.now < n.absentees.followUntil: // a peer has found a new primary, wherever this node's logins lead
+		return n.absentees.followUntil
 	case n.location.server == "" || n.now >= until || n.prober.hasAnswered(n.outage.changedAt, n.now):
 		return n.now
 	}

@@ -19,6 +19,18 @@ func (n *Node) noteFailure() {
 	n.outage.noteFailure(n.now)
 }
 
+// notePeerRenewal is called for each renewal of another session, and for its end if that updates the Beat.
+func (n *Node) notePeerRenewal(s *session) {
+	if !n.watch.synced || !n.isPeer(s) || s.Ended && !s.Closed {
+		return
+	}
+	isBack := !n.outage.isOn && n.now >= n.outage.after(MaxRenewInterval(n.config.TTL))
+	followedUntil := n.absentees.followUntil
+	if n.absentees.noteRenewal(s, isBack, n.now); n.absentees.followUntil != followedUntil {
+		n.agenda.markAll(n.ids)
+	}
+}
+
 func (n *Node) isPeer(s *session) bool { return s.Node != "" && s.Node != n.config.Name && !s.defunct }
 
 // missingAt returns when another node counts as missing, unless it renews first. This node's own outage does not

@@ -140,6 +140,20 @@ func TestNodeWithAStaleNameRunsNoChildBehindAPeerThatHasMoved(t *testing.T) {
 	})
 }
 
+func TestNoLeaseBeginsBehindAPeerThatHasMoved(t *testing.T) {
+	onSite(t, 2, func(t *testing.T, w *world, holder *process) {
+		standby := w.standbyOf(holder)
+		standby.link.lag = forEver
+		for w.failOver(0, false, 0); holder.link.on == w.site.old; {
+			w.run(w.now + 100*time.Millisecond)
+		}
+		w.input(standby, 0, func() { w.acquire(standby, "free") })
+		if w.run(w.now + worldTTL); standby.leases["free"] != nil {
+			t.Error("a lease has begun on the former primary")
+		}
+	})
+}
+
 func TestNodeThatIsLeftBehindLeavesTheWorkToOneThatCanLogIn(t *testing.T) {
 	onSite(t, 3, func(t *testing.T, w *world, holder *process) {
 		w.spoilLogins(loginDenied, holder)
