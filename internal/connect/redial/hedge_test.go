@@ -119,3 +119,22 @@ func TestOnlyARestingNodeIsPatientWithALogin(t *testing.T) {
 		})
 	}
 }
+
+// PgBouncer holds the first login for a server that hangs, and soon refuses further logins.
+func TestRestingNodeIsPatientAfterARefusal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(hooks.WithRole(t.Context(), func() hooks.Role { return hooks.Resting }), 30*time.Second)
+		defer cancel()
+		var running sync.WaitGroup
+		var attempts atomic.Int32
+		_, _ = redial.HedgeLogin(ctx, &running, func(ctx context.Context, p *redial.Progress) (int, error) {
+			if p.Admitted(time.Second); attempts.Add(1) == 1 {
+				<-ctx.Done()
+			}
+			return 0, errDown
+		}, func(int) {})
+		if running.Wait(); attempts.Load() != 3 {
+			t.Errorf("%d attempts, want 3", attempts.Load())
+		}
+	})
+}
