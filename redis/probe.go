@@ -65,9 +65,13 @@ func (s *redisStore) Probe(ctx context.Context, key string, moveTo func(hooks.An
 	if len(reply) != 2 || !moveTo(hooks.Answer{Server: cmp.Or(reply[0], unnamed), Value: parseRecord(key, reply[1]).Value}) {
 		return nil
 	}
+	ctx, cancel = context.WithTimeout(ctx, 2*patience)
+	defer cancel()
 	return s.subscriptions.Probe(ctx, func(sub *subscription) (bool, error) {
-		sub.pool.isMixed.Store(sub.pool.isProgramClient())
-		sub.pool.closeOutdated(ctx, s.hash)
+		if sub.pool.isProgramClient() { // all its idle connections lead to the former primary
+			sub.pool.isMixed.Store(true)
+			sub.pool.closeOutdated(ctx, s.hash)
+		}
 		return true, nil
 	})
 }

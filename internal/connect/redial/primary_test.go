@@ -239,3 +239,15 @@ func TestSilentConnectionGivesUpItsPlaceAtAPooler(t *testing.T) {
 		}
 	})
 }
+
+func TestRestingNodeWaitsForAServerThatHasJustAnswered(t *testing.T) {
+	play(t, outcome{}.login, func(s *scene) {
+		s.ctx = hooks.WithRole(s.ctx, func() hooks.Role { return hooks.Resting })
+		_, _ = s.Call(s.ctx, "old", outcome{err: errLocked}.request)
+		s.wantConn("old", 0)
+		s.timeOut(30 * time.Second)
+		s.wantConn("old", 30*time.Second)
+		s.timeOut(time.Hour)
+		s.wantConn("new", 61*time.Second)
+	})
+}

@@ -2,8 +2,8 @@ package leasing
 
 import "time"
 
-// followTime is how long a node tries to follow a peer that has announced a move. Its own name for the server may
-// be stale for that long. The limit lets the work resume if that peer has gone astray.
+// followTime is how long a node's probes may lead to its own server after a peer has announced a move, because its
+// name for the server may be stale. After that, the node assumes that the peer has gone astray.
 const followTime = 2 * time.Minute
 
 // absentees tracks the nodes that may have gone to a new primary without this node (rule Stay together).
@@ -12,9 +12,8 @@ type absentees struct {
 	// value is a copy of the node's session at its last renewal, because the record may be deleted.
 	awaited map[string]session
 
-	mover       string  // the first node that has announced a move, or ""
-	movedAt     Instant // when it did so
-	followUntil Instant // zero without a mover
+	mover   string  // the first node that has announced a move, or ""
+	movedAt Instant // when it did so
 
 	isLeftBehind bool // this node runs no child
 }
@@ -36,10 +35,19 @@ func (a *absentees) noteRenewal(s *session, isBack bool, now Instant) {
 	}
 
 	switch {
-	case s.Moving && now >= a.followUntil:
-		a.mover, a.movedAt, a.followUntil = s.Node, now, now.Add(followTime)
+	case s.Moving && !a.mustFollow():
+		a.mover, a.movedAt = s.Node, now
 	case !s.Moving && s.Node == a.mover:
-		a.mover, a.followUntil = "", 0
+		a.mover = ""
+	}
+}
+
+func (a *absentees) mustFollow() bool { return a.mover != "" }
+
+// confirm records that a probe has reached this node's own server.
+func (a *absentees) confirm(now Instant) {
+	if now.Sub(a.movedAt) >= followTime {
+		a.mover = ""
 	}
 }
 

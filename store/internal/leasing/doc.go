@@ -42,6 +42,7 @@
 //   - proof of death: evidence from the server or the local host that a node's process has ended. With a
 //     proof, other nodes expire the node's session without waiting for the TTL.
 //   - move: a request that the holder release an id to its heir. It comes from an operator or from placement.
+//     A move of the node itself is its change to a new primary.
 //   - placement: the policy that ranks the nodes for an id (package placement). It includes spreading, which
 //     balances the number of ids per node. A spread id is an id for which spreading is enabled.
 //   - round: one pass of spreading over the ids that this node waits for.

@@ -151,7 +151,7 @@ func (n *Node) renewLease(id *idState) Instant {
 	next := n.deliverMove(id)
 
 	// If no renewal was confirmed in time, tell the child to stop, so that it returns before the lease ends.
-	// Renewals count for nothing if this may be a former primary (rule Stay together).
+	// Also stop it if the peers may have left for a new primary (rule Stay together).
 	if n.now >= stopAt(n.validity.end(), c.StopWithin) || n.absentees.isLeftBehind {
 		n.ready.Lost = append(n.ready.Lost, n.claims.expire(c, &n.validity, n.now))
 	}

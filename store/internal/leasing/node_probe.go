@@ -8,31 +8,32 @@ import "time"
 // HandleProbe applies the result of the probe that Ready has asked for. If it returns true, the driver must keep the
 // probe's connection until Ready.Switch.
 func (n *Node) HandleProbe(r ProbeResult) (moves bool) {
-	if n.prober.awaitedUntil != 0 {
+	if n.prober.awaitedUntil != 0 || n.absentees.mustFollow() {
 		n.agenda.markAll(n.ids)
 	}
-	hasFailed := r.Outcome == ProbeFailed || r.Outcome == ProbeDenied
+	found := noAnswer
 	switch {
+	case r.Outcome == ProbeBusy:
+		found = noObjection
 	case r.Outcome != ProbeAnswered:
-	case n.isElsewhere(r):
-		moves = n.now < n.absentees.followUntil || n.location.mayMoveTo(r.Server, n.now)
-		hasFailed = !moves // the answer says nothing about this node's server
-	default:
+	case !n.isElsewhere(r):
+		found = noObjection
 		n.location.confirm()
+		n.absentees.confirm(n.now)
+	case n.absentees.mustFollow() || n.location.mayMoveTo(r.Server, n.now):
+		found = newPrimary
+		n.location.beginMove(n.now.Add(n.announcementTime()))
 	}
-	n.prober.end(r, hasFailed, n.now)
-	if !hasFailed && n.now >= n.outage.after(failOverTime) {
-		n.absentees.stopAwaiting()
-	}
+	n.prober.end(r, found, n.now)
+	return found == newPrimary
+}
 
-	// Wait for the announcement only if the server is likely to store it.
-	switch {
-	case moves && n.isRenewing():
-		n.location.beginMove(n.now.Add(n.pace.repeatInterval(true) + n.pace.last))
-	case moves:
-		n.location.beginMove(n.now)
+// announcementTime returns how long a move waits for the server to store its announcement.
+func (n *Node) announcementTime() time.Duration {
+	if !n.isRenewing() {
+		return 0
 	}
-	return moves
+	return n.pace.repeatInterval(true) + n.pace.last
 }
 
 // isElsewhere reports whether a probe has reached a server other than this node's.
@@ -53,24 +54,24 @@ func (n *Node) isElsewhere(r ProbeResult) bool {
 // isRenewing reports whether this node's last confirmed renewal is at most a few seconds old.
 func (n *Node) isRenewing() bool { return n.HasSession() && !n.IsResting() && !n.outage.isOn }
 
-// lookOutAt returns from when this node probes on behalf of the whole cluster: for failOverTime after an outage, and
-// after a peer has gone missing. Only the first node that is not missing does so, because the others follow when it
+// clusterProbeAt returns from when this node probes on behalf of the whole cluster: for failOverTime after a peer has gone
+// missing, or after an outage if it runs a child. Only the first node that is not missing does so, because the others follow when it
 // moves.
-func (n *Node) lookOutAt() Instant {
+func (n *Node) clusterProbeAt() Instant {
 	firstAt, suspectsAt := Instant(0), Never
 	suspect := func(from Instant) {
 		if n.now < from.Add(failOverTime) {
 			suspectsAt = min(suspectsAt, from)
 		}
 	}
-	if n.outage.failedAt != 0 {
+	if n.outage.failedAt != 0 && n.IsHolding() {
 		suspect(n.outage.after(0))
 	}
 	for _, s := range n.sessions.relevant() {
 		switch {
 		case !n.isPeer(s) || s.Closed || s.endedBeforeSync:
 		case !s.Ended:
-			if suspect(n.missingAt(s)); s.Probes && s.looksOutBefore(n.own.current) {
+			if suspect(n.missingAt(s)); s.Probes && s.probesBefore(n.own.current) {
 				firstAt = max(firstAt, n.missingAt(s))
 			}
 		case n.sessions.census.peers[s.Node] == 0: // expired, and not back with a new session
@@ -80,8 +81,8 @@ func (n *Node) lookOutAt() Instant {
 	return max(firstAt, suspectsAt)
 }
 
-// looksOutBefore orders the sessions for lookOutAt: holders first, and then by key.
-func (s *session) looksOutBefore(other *session) bool {
+// probesBefore orders the sessions for clusterProbeAt: holders first, and then by key.
+func (s *session) probesBefore(other *session) bool {
 	if s.holdsAny() != other.holdsAny() {
 		return s.holdsAny()
 	}
@@ -94,11 +95,11 @@ func (n *Node) neededProbeAt() Instant {
 	if n.now < p.awaitedUntil {
 		at = p.nextAfter(n.outage.changedAt, answerLifetime)
 	}
-	if n.now < n.absentees.followUntil {
+	if n.absentees.mustFollow() {
 		at = min(at, p.nextAfter(n.absentees.movedAt.Add(n.loginTurn()), interval))
 	}
 	switch {
-	case !n.IsResting():
+	case n.IsHolding():
 		return min(at, max(n.absentAt(), p.nextAfter(n.outage.changedAt, interval)))
 	case n.absentees.isLeftBehind:
 		return min(at, p.nextAt(patience(n.config.TTL)))
@@ -112,24 +113,39 @@ func (n *Node) routineProbeAt() Instant {
 	jitter := time.Duration(mix(uint64(p.beganAt)) % uint64(routineInterval/6))
 	seldom, often := p.nextAt(routineInterval-jitter), p.nextAt(probeInterval(ttl))
 
-	// A node that rests or only looks is on the right server while the holders renew there. After a new snapshot, they
-	// get a moment to reconnect too.
-	silentAt := max(n.lastAwake.at.Add(ttl/2), n.watch.syncedAt.Add(time.Second)).Add(n.loginTurn())
-	switch last := n.lastAwake.session; {
+	switch {
 	case n.now < n.location.doubtUntil:
 		return often
-	case !n.HasSession():
-		return max(silentAt, seldom)
-	case n.IsResting() && last != nil && last.isLive() && last.isNamed():
-		return max(silentAt, p.nextAt(patience(ttl)))
+	case !n.HasSession(): // a node that only observes is on the right server while the holders renew there
+		return max(n.holdersSilentAt(), seldom)
 	case n.IsResting():
-		return Never
+		return n.restingProbeAt()
 	case !n.IsHolding() || n.sessions.census.withoutProbes > 0:
 		// A node that makes no probes could not follow the holder, and would take over on the former primary.
 		seldom = Never
 	}
-	return min(seldom, max(n.lookOutAt(), often))
+	return min(seldom, max(n.clusterProbeAt(), often))
 }
+
+// restingProbeAt returns when a resting node probes. The logins of a whole crowd would keep a slow server overloaded,
+// so it normally waits for another node to announce a move.
+func (n *Node) restingProbeAt() Instant {
+	p, ttl := &n.prober, n.config.TTL
+
+	// If the holders are silent, the crowd together probes as often as one other node would.
+	turn := time.Duration(mix(n.own.current.hash^uint64(n.lastAwake.at)) % uint64(time.Duration(n.sessions.nodes)*probeInterval(ttl)))
+	at := n.holdersSilentAt().Add(turn)
+	if turn > routineInterval || p.beganAt >= at {
+		at = Never
+	}
+
+	// No move can be announced on a server that commits nothing. After a snapshot, renewals get some time to arrive.
+	stuckAt := max(n.watch.changedAt.Add(patience(ttl)), n.watch.syncedAt.Add(MaxRenewInterval(patience(ttl))))
+	return min(at, max(stuckAt.Add(n.loginTurn()), p.nextAt(patience(ttl))))
+}
+
+// holdersSilentAt returns when the holders and heirs count as silent, unless one of them renews first.
+func (n *Node) holdersSilentAt() Instant { return n.lastAwake.at.Add(n.config.TTL / 2) }
 
 // loginTurn returns how long this node lets the rest of a crowd log in first (rule Take turns).
 func (n *Node) loginTurn() time.Duration {
@@ -171,10 +187,8 @@ func (n *Node) probe() Instant {
 func (n *Node) askFirst() Instant {
 	until := n.outage.after(n.config.TTL)
 	switch {
-	case n.location.isMoving:
+	case n.location.isMoving || n.absentees.mustFollow():
 		return Never
-	case n.now < n.absentees.followUntil: // a peer has found a new primary, wherever this node's logins lead
-		return n.absentees.followUntil
 	case n.location.server == "" || n.now >= until || n.prober.hasAnswered(n.outage.changedAt, n.now):
 		return n.now
 	}

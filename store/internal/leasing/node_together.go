@@ -19,14 +19,14 @@ func (n *Node) noteFailure() {
 	n.outage.noteFailure(n.now)
 }
 
-// notePeerRenewal is called for each renewal of another session, and for its end if that updates the Beat.
+// notePeerRenewal is called when the Beat of another session rises: at a renewal, or when the session ends.
 func (n *Node) notePeerRenewal(s *session) {
 	if !n.watch.synced || !n.isPeer(s) || s.Ended && !s.Closed {
 		return
 	}
 	isBack := !n.outage.isOn && n.now >= n.outage.after(MaxRenewInterval(n.config.TTL))
-	followedUntil := n.absentees.followUntil
-	if n.absentees.noteRenewal(s, isBack, n.now); n.absentees.followUntil != followedUntil {
+	hadToFollow := n.absentees.mustFollow()
+	if n.absentees.noteRenewal(s, isBack, n.now); n.absentees.mustFollow() != hadToFollow {
 		n.agenda.markAll(n.ids)
 	}
 }
@@ -53,10 +53,7 @@ func (n *Node) absentAt() Instant {
 // cannot reach. They take its ids there a TTL after their arrival, and the child needs up to half a TTL to stop.
 func (n *Node) leftBehindAt() Instant {
 	at, ttl := Never, n.config.TTL
-	if n.location.isMoving {
-		return at
-	}
-	if n.now < n.absentees.followUntil {
+	if n.absentees.mustFollow() {
 		at = n.absentees.movedAt.Add(ttl / 2)
 	}
 	if n.outage.isOn { // no peer can come back yet
@@ -70,7 +67,17 @@ func (n *Node) leftBehindAt() Instant {
 
 // stayTogether implements rule Stay together. It returns the time of the next check.
 func (n *Node) stayTogether() Instant {
+	// A resting node may not notice the stall that has made the holders leave.
+	last := n.lastAwake.session
+	areHoldersSilent := last != nil && last.isNamed() && n.now >= n.holdersSilentAt()
+	if areHoldersSilent && n.IsResting() && n.outage.failedAt < n.lastAwake.at {
+		n.noteFailure()
+	}
+
 	at := n.leftBehindAt()
+	if n.now < at && n.now >= n.outage.after(n.config.TTL+failOverTime) {
+		n.absentees.stopAwaiting()
+	}
 	if n.absentees.setLeftBehind(n.now >= at) {
 		n.agenda.markAll(n.ids)
 		n.ready.LeftBehind = n.absentees.isLeftBehind && !n.IsResting()

@@ -44,6 +44,15 @@ type ProbeResult struct {
 	Session    Record // the record of Probe.Key on that server
 }
 
+// finding is what a probe means for this node's leases.
+type finding int
+
+const (
+	noObjection finding = iota // it has reached this node's server, or a busy one
+	newPrimary                 // the node moves there
+	noAnswer                   // it has failed, or has reached a server to which the node must not return
+)
+
 // prober tracks this node's probes. At most one runs at a time.
 type prober struct {
 	ttl time.Duration
@@ -51,7 +60,7 @@ type prober struct {
 	// The latest probe. Before the first one, the times are those of the node's start, when it logged in too.
 	beganAt, endedAt Instant // endedAt is Never while the probe runs
 	beat             uint64  // of this node's last confirmed renewal at beganAt
-	hasFailed        bool    // while a probe runs, this describes the probe before it
+	finding          finding // of the latest probe that has ended
 
 	// The durations of the last two probes. A single slow probe may only have waited for the end of a stall.
 	took, tookBefore time.Duration
@@ -79,8 +88,8 @@ func (p *prober) begin(self *session, isNeeded bool, now Instant) *Probe {
 	return probe
 }
 
-func (p *prober) end(r ProbeResult, hasFailed bool, now Instant) {
-	p.endedAt, p.hasFailed, p.awaitedUntil = now, hasFailed, 0
+func (p *prober) end(r ProbeResult, f finding, now Instant) {
+	p.endedAt, p.finding, p.awaitedUntil = now, f, 0
 	p.took, p.tookBefore = now.Sub(p.beganAt), p.took
 	if r.Outcome != ProbeDenied {
 		p.denied = Credential{}
@@ -93,14 +102,14 @@ func (p *prober) await(until Instant) { p.awaitedUntil = until }
 
 // hasAnswered reports whether a probe that began after the given time has just found no other primary.
 func (p *prober) hasAnswered(after, now Instant) bool {
-	return p.beganAt >= after && !p.isRunning() && !p.hasFailed && now.Sub(p.endedAt) < answerLifetime
+	return p.beganAt >= after && !p.isRunning() && p.finding == noObjection && now.Sub(p.endedAt) < answerLifetime
 }
 
 // failsAt returns from when this node counts as unable to log in, judging by the probes since the given time. A
 // probe that is still unanswered after patience counts as failed.
 func (p *prober) failsAt(since Instant, patience time.Duration) Instant {
 	switch {
-	case p.hasFailed && p.beganAt >= since:
+	case p.finding == noAnswer && p.beganAt >= since:
 		return since
 	case p.isRunning():
 		return max(p.beganAt, since).Add(patience)

@@ -140,6 +140,27 @@ func TestNodeWithAStaleNameRunsNoChildBehindAPeerThatHasMoved(t *testing.T) {
 	})
 }
 
+func TestNodeThatCannotLogInNeverTakesOverBehindAPeerThatHasMoved(t *testing.T) {
+	for _, fault := range []loginFault{loginRefused, loginHeld, loginDenied, loginFull} {
+		onSite(t, 2, func(_ *testing.T, w *world, holder *process) {
+			w.spoilLogins(fault, w.standbyOf(holder))
+			w.failOver(0, false, 0)
+			w.wantOneChild(3 * followTime)
+		})
+	}
+}
+
+func TestWorkResumesIfThePeerThatHasMovedHasGoneAstray(t *testing.T) {
+	onSite(t, 2, func(_ *testing.T, w *world, holder *process) {
+		w.standbyOf(holder).link.lag = forEver
+		w.failOver(0, false, 0)
+		w.run(w.now + routineInterval)
+		w.crashes(holder)
+		w.run(w.now + followTime + worldTTL)
+		w.checkSettled(w.site.old)
+	})
+}
+
 func TestNoLeaseBeginsBehindAPeerThatHasMoved(t *testing.T) {
 	onSite(t, 2, func(t *testing.T, w *world, holder *process) {
 		standby := w.standbyOf(holder)
@@ -152,6 +173,34 @@ func TestNoLeaseBeginsBehindAPeerThatHasMoved(t *testing.T) {
 			t.Error("a lease has begun on the former primary")
 		}
 	})
+}
+
+// Both the holder and the heir have reconnected to the new primary in a stall that the resting nodes have not noticed.
+func TestCrowdAsksBeforeItReplacesSilentHolders(t *testing.T) {
+	for seed := range uint64(20) {
+		w := newSite(seed, 6, 1, 3, nil)
+		w.failOver(0, false, 0)
+		for _, p := range w.nodes {
+			if p.link.loginTime = 2 * time.Second; !p.IsResting() {
+				w.watchOn(p, w.site.next)
+			}
+		}
+		w.wantOneChild(2 * worldTTL)
+		w.checkSettled(w.site.next)
+		report(t, w, "none", seed)
+	}
+}
+
+func TestCrowdLeavesAPrimaryThatCommitsNothing(t *testing.T) {
+	w := newSite(1, 30, 1, 0, nil)
+	w.site.refusesWrites = true
+	for _, p := range w.nodes {
+		p.link.loginTime = time.Second // so that each reconnect ends on the old connection
+	}
+	w.failOver(0, false, 0)
+	w.wantOneChild(2 * worldTTL)
+	w.checkSettled(w.site.next)
+	report(t, w, "none", 1)
 }
 
 func TestNodeThatIsLeftBehindLeavesTheWorkToOneThatCanLogIn(t *testing.T) {

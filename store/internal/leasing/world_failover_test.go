@@ -39,8 +39,9 @@ const (
 type site struct {
 	old, next *server
 
-	isGroup    bool   // each connection answers under another name
-	commonName string // if not "", neither server tells who it is
+	isGroup       bool   // each connection answers under another name
+	refusesWrites bool   // the old server does, with an error
+	commonName    string // if not "", neither server tells who it is
 
 	moveAt, backAt time.Duration // when the name moves to the next server, and back; forEver if it does not
 	wakeAt         time.Duration // the end of the old server's stall at faultAt

@@ -152,6 +152,10 @@ func (w *world) sendOnLink(p *process, r Record) {
 	if s != p.link.on {
 		return
 	}
+	if s == w.site.old && w.site.refusesWrites {
+		w.input(p, w.delay(), p.HandleWriteError)
+		return
+	}
 	takes := max(w.delay(), s.answersAt-w.now, s.commitsAt-w.now)
 	if timeout := p.SwapTimeout(); takes > timeout {
 		w.input(p, timeout, func() {
