@@ -28,6 +28,9 @@ func (n *Node) HandleProbe(r ProbeResult) (moves bool) {
 	return found == newPrimary
 }
 
+// HandleRefusal is called after HandleWriteError if the server has refused the write, as a former primary may.
+func (n *Node) HandleRefusal() { n.outage.noteRefusal() }
+
 // announcementTime returns how long a move waits for the server to store its announcement.
 func (n *Node) announcementTime() time.Duration {
 	if !n.isRenewing() {
@@ -118,8 +121,14 @@ func (n *Node) routineProbeAt() Instant {
 		return often
 	case !n.HasSession(): // a node that only observes is on the right server while the holders renew there
 		return max(n.holdersSilentAt(), seldom)
+	case n.outage.isRefused && n.IsResting(): // no move can be announced here, so each node has to ask
+		return max(n.outage.changedAt.Add(n.loginTurn()), p.nextAt(patience(ttl)))
+	case n.outage.isRefused:
+		return often
+	case n.outage.isOn && !n.IsHolding(): // its store logs in after each time-out
+		return Never
 	case n.IsResting():
-		return n.restingProbeAt()
+		return n.crowdProbeAt()
 	case !n.IsHolding() || n.sessions.census.withoutProbes > 0:
 		// A node that makes no probes could not follow the holder, and would take over on the former primary.
 		seldom = Never
@@ -127,21 +136,15 @@ func (n *Node) routineProbeAt() Instant {
 	return min(seldom, max(n.clusterProbeAt(), often))
 }
 
-// restingProbeAt returns when a resting node probes. The logins of a whole crowd would keep a slow server overloaded,
-// so it normally waits for another node to announce a move.
-func (n *Node) restingProbeAt() Instant {
-	p, ttl := &n.prober, n.config.TTL
-
-	// If the holders are silent, the crowd together probes as often as one other node would.
-	turn := time.Duration(mix(n.own.current.hash^uint64(n.lastAwake.at)) % uint64(time.Duration(n.sessions.nodes)*probeInterval(ttl)))
-	at := n.holdersSilentAt().Add(turn)
-	if turn > routineInterval || p.beganAt >= at {
-		at = Never
+// crowdProbeAt returns when a resting node probes because the holders are silent. The logins of a whole crowd would
+// keep a slow server overloaded. So its nodes take turns for a minute, and together probe as often as one node would.
+func (n *Node) crowdProbeAt() Instant {
+	round := time.Duration(n.sessions.nodes) * probeInterval(n.config.TTL)
+	turn := time.Duration(mix(n.own.current.hash^uint64(n.lastAwake.at)) % uint64(round))
+	if at := n.holdersSilentAt().Add(turn); turn < routineInterval && n.prober.beganAt < at {
+		return at
 	}
-
-	// No move can be announced on a server that commits nothing. After a snapshot, renewals get some time to arrive.
-	stuckAt := max(n.watch.changedAt.Add(patience(ttl)), n.watch.syncedAt.Add(MaxRenewInterval(patience(ttl))))
-	return min(at, max(stuckAt.Add(n.loginTurn()), p.nextAt(patience(ttl))))
+	return Never
 }
 
 // holdersSilentAt returns when the holders and heirs count as silent, unless one of them renews first.

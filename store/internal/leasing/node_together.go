@@ -24,7 +24,7 @@ func (n *Node) notePeerRenewal(s *session) {
 	if !n.watch.synced || !n.isPeer(s) || s.Ended && !s.Closed {
 		return
 	}
-	isBack := !n.outage.isOn && n.now >= n.outage.after(MaxRenewInterval(n.config.TTL))
+	isBack := !n.outage.isOn && n.now >= n.outage.after(writeTimeout(n.config.TTL))
 	hadToFollow := n.absentees.mustFollow()
 	if n.absentees.noteRenewal(s, isBack, n.now); n.absentees.mustFollow() != hadToFollow {
 		n.agenda.markAll(n.ids)
@@ -56,13 +56,16 @@ func (n *Node) leftBehindAt() Instant {
 	if n.absentees.mustFollow() {
 		at = n.absentees.movedAt.Add(ttl / 2)
 	}
-	if n.outage.isOn { // no peer can come back yet
+
+	// A peer's silence counts only if the server has been storing this node's renewals meanwhile.
+	absentAt := n.absentAt()
+	if n.outage.isOn || n.validity.renewedAt < absentAt && !n.absentees.isLeftBehind {
 		return at
 	}
 
 	// Without a fail-over, the peers would have gone on with their old connections too.
 	loginPatience := idleWatchTimeout(ttl) + intervalPerLatency*n.pace.slowLatency()
-	return min(at, max(n.absentAt(), n.prober.failsAt(n.outage.changedAt, loginPatience)))
+	return min(at, max(absentAt, n.prober.failsAt(n.outage.changedAt, loginPatience)))
 }
 
 // stayTogether implements rule Stay together. It returns the time of the next check.

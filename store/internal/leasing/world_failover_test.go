@@ -156,15 +156,19 @@ func (w *world) playStalls() {
 			w.stall(s.old, longestStall-w.upTo(longestStall/2))
 		}
 	}
-	w.run(w.now + 2*time.Minute)
+	w.run(w.now + time.Minute)
 
+	// A node may change to another member of a group in an outage, but not afterwards.
+	moves := func(l *link) int { return l.moves }
+	allowed := 0
+	if s.isGroup {
+		allowed = w.total(moves)
+	}
+	if w.run(w.now + routineInterval); w.total(moves) > allowed {
+		w.breaks(ruleNoMove, w.total(moves)-allowed, " needless moves")
+	}
 	if s.stops > 0 {
 		w.breaks(ruleNoStop, s.stops, " children were stopped")
-	}
-	for _, p := range w.nodes {
-		if p.link.moves > 0 && !s.isGroup || p.link.moves > 4 { // a member that cannot commit may be left
-			w.breaks(ruleNoMove, p.name, " has moved ", p.link.moves, " times")
-		}
 	}
 	w.checkSettled(s.old)
 }
