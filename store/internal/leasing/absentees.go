@@ -26,7 +26,7 @@ func (a *absentees) await(s *session) {
 }
 
 // noteRenewal records a renewal or the clean end of another node's session. isBack is false if the renewal may have
-// been sent before the outage ended: its node may have left since.
+// waited for the end of the outage. Such a renewal proves nothing, because its node may have left meanwhile.
 func (a *absentees) noteRenewal(s *session, isBack bool, now Instant) {
 	if _, isAwaited := a.awaited[s.Node]; isBack || s.Closed || s.announcesRest() {
 		delete(a.awaited, s.Node)

@@ -17,7 +17,7 @@ type location struct {
 	leftAt   Instant // when server last changed
 	returnAt Instant // when the node may return to left; zero unless the last answer came from there
 
-	doubtUntil Instant // logins lead now here and now there, so the node probes often until then
+	doubtUntil Instant // until then the node probes often, because its logins have led to both servers
 
 	// A move has two steps. The node announces it in a renewal, so that the other nodes follow. When that renewal is
 	// confirmed, or at switchAt, the driver switches connections. The move ends with the next snapshot.

@@ -57,9 +57,9 @@ func (n *Node) isElsewhere(r ProbeResult) bool {
 // isRenewing reports whether this node's last confirmed renewal is at most a few seconds old.
 func (n *Node) isRenewing() bool { return n.HasSession() && !n.IsResting() && !n.outage.isOn }
 
-// clusterProbeAt returns from when this node probes on behalf of the whole cluster: for failOverTime after a peer has gone
-// missing, or after an outage if it runs a child. Only the first node that is not missing does so, because the others follow when it
-// moves.
+// clusterProbeAt returns from when this node probes for the whole cluster. One node does so for failOverTime after a
+// peer has gone missing, or after an outage that its child has survived. That is enough, because the others follow when
+// it moves. It is the first node, in the order of probesBefore, that is not missing itself.
 func (n *Node) clusterProbeAt() Instant {
 	firstAt, suspectsAt := Instant(0), Never
 	suspect := func(from Instant) {

@@ -10,7 +10,7 @@ func (n *Node) noteFailure() {
 	}
 	if !n.outage.isOn {
 		for _, s := range n.sessions.relevant() {
-			// The failure comes up to a watch's timeout after the outage began.
+			// Skip a peer that was missing before the outage, which may have begun a watch's timeout ago.
 			if n.isPeer(s) && s.isLive() && n.now < n.missingAt(s).Add(n.watch.timeout) {
 				n.absentees.await(s)
 			}

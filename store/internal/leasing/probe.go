@@ -67,8 +67,8 @@ type prober struct {
 
 	awaitedUntil Instant // a lease waits for a probe until then (rule Ask first)
 
-	// denied is zero unless the server has rejected that credential, in the last probe. Each denial can lock the
-	// account. So no routine probe tries that credential again, and no other probe does so before retryAt.
+	// denied is the credential that the server has rejected in the last probe, or zero. Each denial can lock the
+	// account, so only a needed probe tries that credential again, and not before retryAt.
 	denied  Credential
 	retryAt Instant
 }
