@@ -31,14 +31,14 @@ func (m mysqlStore) Server() string {
 
 func (m mysqlStore) Credential(context.Context) string { return m.source.pool.logins.readFiles() }
 
-func (m mysqlStore) Probe(ctx context.Context, key string, moveTo func(hooks.Answer) bool) error {
+func (m mysqlStore) Probe(ctx context.Context, moveTo func(hooks.Answer) bool) error {
 	return m.source.explain(m.source.pool.primary.Probe(ctx, func(conn *sql.Conn) (bool, error) {
-		answer, err := m.ask(ctx, conn, key)
+		answer, err := m.ask(ctx, conn)
 		return err == nil && moveTo(answer), markCause(err)
 	}))
 }
 
-func (m mysqlStore) ask(ctx context.Context, conn *sql.Conn, key string) (answer hooks.Answer, err error) {
+func (m mysqlStore) ask(ctx context.Context, conn *sql.Conn) (answer hooks.Answer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, m.source.ttl)
 	defer cancel()
 
@@ -51,9 +51,10 @@ func (m mysqlStore) ask(ctx context.Context, conn *sql.Conn, key string) (answer
 		return answer, err
 	}
 
-	rows, err := queryRows(ctx, conn, fmt.Sprintf("select %s value from %v where record_key = %s limit 1", d.readHint, m.source.table, literal(key)))
-	if len(rows) > 0 {
-		answer.Value = rows[0][0]
+	rows, err := queryRows(ctx, conn, fmt.Sprintf("select %s record_key, value from %v where %s", d.readHint, m.source.table, isSession+noLimit))
+	answer.Sessions = map[string]string{}
+	for _, row := range rows {
+		answer.Sessions[row[0]] = row[1]
 	}
 	if isMissingTable(err) {
 		return answer, nil

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"highlander/internal/test/netproxy"
 	"highlander/internal/test/servers"
 	"highlander/internal/test/slowserver"
 	"highlander/mysql"
@@ -39,4 +40,22 @@ func TestProbes(t *testing.T) {
 			}.TestProbes(t)
 		})
 	}
+}
+
+// MariaDB admits such a login, so the new connection could replace the one that works.
+func TestLeaseOutlastsAStallWithAnExpiredPassword(t *testing.T) {
+	t.Parallel()
+	server, table := sharedServer(t), newTable()
+	user := "expired_" + table
+	admin(t, server, "create user "+user, "grant all on app.* to "+user)
+	proxy, err := netproxy.New(server.Addr)
+	must(t, err)
+	t.Cleanup(proxy.Close)
+	slowserver.Server{
+		Proxy: proxy,
+		Open: func(opts ...store.Option) (*store.Cluster, error) {
+			return mysql.Open(user+"@tcp("+proxy.Addr()+")/app?table="+table, opts...)
+		},
+		Fill: func() { admin(t, server, "alter user "+user+" password expire") },
+	}.TestFull(t)
 }

@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"encoding/json"
 
 	"highlander/internal/hooks"
 	"highlander/internal/stores/sqlstore"
@@ -32,14 +33,14 @@ func (p prober) Credential(ctx context.Context) (passwords string) {
 	return passwords
 }
 
-func (p prober) Probe(ctx context.Context, key string, moveTo func(hooks.Answer) bool) error {
+func (p prober) Probe(ctx context.Context, moveTo func(hooks.Answer) bool) error {
 	return explain(p.conns.primary.Probe(ctx, func(c conn) (bool, error) {
-		answer, err := p.ask(ctx, c, key)
+		answer, err := p.ask(ctx, c)
 		return err == nil && moveTo(answer), markCause(err)
 	}))
 }
 
-func (p prober) ask(ctx context.Context, c conn, key string) (answer hooks.Answer, err error) {
+func (p prober) ask(ctx context.Context, c conn) (answer hooks.Answer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, p.table.ttl)
 	defer cancel()
 	server, err := c.query(ctx, p.table.sql("select case current_setting('transaction_read_only') when 'off' then $identity else 'standby' end"))
@@ -50,9 +51,13 @@ func (p prober) ask(ctx context.Context, c conn, key string) (answer hooks.Answe
 		return answer, err
 	}
 
-	value, err := c.query(ctx, p.table.sql("select coalesce(max(value), '') from $schema.records where key = $key", "$key", quote(key)))
-	if answer.Value = string(value); isMissing(err) {
+	sessions, err := c.query(ctx, p.table.sql("select coalesce(json_object_agg(key, value)::text, '{}') from $schema.records where "+isSession))
+	switch {
+	case isMissing(err):
 		return answer, nil
+	case err != nil:
+		return answer, err
 	}
+	err = json.Unmarshal(sessions, &answer.Sessions)
 	return answer, err
 }

@@ -3,17 +3,20 @@ package redis
 import (
 	"cmp"
 	"context"
+	_ "embed"
+	"strings"
 
 	"github.com/redis/go-redis/v9"
 
 	"highlander/internal/hooks"
+	"highlander/store"
 )
 
-// probeScript returns the run id, if ARGV[2] allows INFO, and the field ARGV[1]. It fails on a server that refuses
-// writes. The field that it deletes never exists.
-var probeScript = newScript(`redis.call('hdel', KEYS[1], '.none')
-local info = ARGV[2] == '1' and redis.pcall('info', 'server')
-return {type(info) == 'string' and string.match(info, 'run_id:(%w+)') or '', redis.call('hget', KEYS[1], ARGV[1]) or ''}`)
+var (
+	//go:embed probe.lua
+	probeText   string
+	probeScript = newScript(probeText)
+)
 
 // unnamed is the name of a server that does not tell its run id.
 const unnamed = "unnamed"
@@ -39,7 +42,7 @@ func (s *redisStore) Credential(ctx context.Context) (password string) {
 
 // Probe implements [hooks.Prober]. It asks with a client of its own, because a pool would use an old connection. A
 // subscription and its pool cost two more logins, so it opens those only for a move.
-func (s *redisStore) Probe(ctx context.Context, key string, moveTo func(hooks.Answer) bool) error {
+func (s *redisStore) Probe(ctx context.Context, moveTo func(hooks.Answer) bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	o := s.source.standalone()
@@ -53,16 +56,20 @@ func (s *redisStore) Probe(ctx context.Context, key string, moveTo func(hooks.An
 	})
 
 	var reply []string
-	mayCallInfo := s.Server() != unnamed // each refusal would be counted in ACL LOG
+	run := strings.TrimSuffix(s.Server(), unnamed)
 	if err := call(ctx, func() (err error) {
 		defer func() { _ = client.Close() }()
-		reply, err = probeScript.Eval(ctx, client, []string{s.hash}, key, mayCallInfo).StringSlice()
+		reply, err = probeScript.Eval(ctx, client, []string{s.hash}, run, store.SessionPrefix).StringSlice()
 		return err
 	}); err != nil {
 		return s.explain(s.source.explainLogin(o.Addr, err))
 	}
 
-	if len(reply) != 2 || !moveTo(hooks.Answer{Server: cmp.Or(reply[0], unnamed), Value: parseRecord(key, reply[1]).Value}) {
+	answer := hooks.Answer{Server: cmp.Or(reply[0], unnamed), Sessions: map[string]string{}}
+	for i := 2; i < len(reply); i += 2 {
+		answer.Sessions[reply[i-1]] = parseRecord(reply[i-1], reply[i]).Value
+	}
+	if !moveTo(answer) {
 		return nil
 	}
 	ctx, cancel = context.WithTimeout(ctx, 2*patience)

@@ -62,13 +62,13 @@ func (s *probingStore) Credential(context.Context) (password string) {
 	return password
 }
 
-func (s *probingStore) Probe(_ context.Context, key string, moveTo func(hooks.Answer) bool) (err error) {
+func (s *probingStore) Probe(_ context.Context, moveTo func(hooks.Answer) bool) (err error) {
 	var answer hooks.Answer
 	if s.locked(func() { s.logins++; answer.Server, err = s.next, s.refusal }); err != nil {
 		return err
 	}
 	server := s.servers[answer.Server]
-	server.Edit(func(values map[string]string) { answer.Value = values[key] })
+	server.Edit(func(values map[string]string) { answer.Sessions = maps.Clone(values) })
 	if moveTo(answer) {
 		s.locked(func() { s.on, s.client = answer.Server, server.Open() })
 	}

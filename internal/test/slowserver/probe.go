@@ -2,6 +2,7 @@ package slowserver
 
 import (
 	"context"
+	"maps"
 	"testing"
 
 	"highlander/internal/connect/servererr"
@@ -35,7 +36,7 @@ func (p Pair) TestProbes(t *testing.T) {
 	for _, addr := range []string{p.Old, p.New} {
 		s := p.Open(addr)
 		read(ctx, t, s, key)
-		suite.Must(t, s.Swap(ctx, store.Record{Key: key, Value: addr}))
+		suite.Must(t, s.Swap(ctx, store.Record{Key: key, Value: addr}, store.Record{Key: "id/a", Value: "x"}))
 		read(ctx, t, s, key)
 		names[addr] = s.(hooks.Prober).Server()
 		suite.Must(t, s.Close())
@@ -45,7 +46,7 @@ func (p Pair) TestProbes(t *testing.T) {
 	defer func() { suite.Must(t, s.Close()) }()
 	probe := func(addr string, moves bool) (answer hooks.Answer, err error) {
 		proxy.Redirect(addr)
-		err = s.(hooks.Prober).Probe(ctx, key, func(a hooks.Answer) bool { answer = a; return moves })
+		err = s.(hooks.Prober).Probe(ctx, func(a hooks.Answer) bool { answer = a; return moves })
 		return answer, err
 	}
 	read(ctx, t, s, key)
@@ -54,8 +55,10 @@ func (p Pair) TestProbes(t *testing.T) {
 		moves bool
 	}{{p.Old, false}, {p.New, false}, {p.New, true}} {
 		answer, err := probe(step.addr, step.moves)
-		if want := (hooks.Answer{Server: names[step.addr], Value: step.addr}); err != nil || answer != want || want.Server == "" {
-			t.Fatalf("%+v: got %+v and the error %v, want %+v", step, answer, err, want)
+		mayOmit := step.addr == p.Old && len(answer.Sessions) == 0
+		hasSessions := mayOmit || maps.Equal(answer.Sessions, map[string]string{key: step.addr})
+		if err != nil || answer.Server == "" || answer.Server != names[step.addr] || !hasSessions {
+			t.Fatalf("%+v: got %+v and the error %v, want the server %q", step, answer, err, names[step.addr])
 		}
 	}
 
@@ -67,7 +70,7 @@ func (p Pair) TestProbes(t *testing.T) {
 	}
 
 	p.MakeReadOnly()
-	if answer, err := probe(p.Old, true); err == nil || servererr.IsDenied(err) || answer != (hooks.Answer{}) {
+	if answer, err := probe(p.Old, true); err == nil || servererr.IsDenied(err) || answer.Server != "" {
 		t.Errorf("a replica: got %+v and the error %v", answer, err)
 	}
 	p.RejectLogins()

@@ -175,14 +175,12 @@ func (s *distantStore) Server() string { return fmt.Sprint("primary ", s.term.Lo
 func (*distantStore) Credential(context.Context) string { return "" }
 
 // Probe implements [hooks.Prober]. Its empty write suffers the faults of the node's link and of the server.
-func (s *distantStore) Probe(ctx context.Context, key string, moveTo func(hooks.Answer) bool) error {
+func (s *distantStore) Probe(ctx context.Context, moveTo func(hooks.Answer) bool) error {
 	time.Sleep(2 * s.server.config.Latency)
 	if err := s.client.Swap(ctx); err != nil {
 		return err
 	}
-	answer := hooks.Answer{Server: s.Server()}
-	s.server.Edit(func(values map[string]string) { answer.Value = values[key] })
-	moveTo(answer)
+	moveTo(hooks.Answer{Server: s.Server()})
 	return nil
 }
 

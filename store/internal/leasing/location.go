@@ -1,21 +1,20 @@
 package leasing
 
-import "time"
-
-// A stale name can lead probes to the server that a node has left. So the node returns there only when it has been
-// away for minAway, and all its probes have led there for minReturnRun.
-const (
-	minAway      = time.Minute
-	minReturnRun = 20 * time.Second
+import (
+	"cmp"
+	"time"
 )
+
+// staleTime is how long a name may go on leading to a former primary.
+const staleTime = time.Minute
 
 // location tracks which server this node is on, and its move to another.
 type location struct {
 	server string // Changes.Server; "" if the node makes no probes
 
-	left     string  // the server before it, or ""
-	leftAt   Instant // when server last changed
-	returnAt Instant // when the node may return to left; zero unless the last answer came from there
+	left      string  // the server before it, or ""
+	arrivedAt Instant // when server last changed
+	strayedAt Instant // since when all answers have come from what seems to be a former primary; or zero
 
 	doubtUntil Instant // until then the node probes often, because its logins have led to both servers
 
@@ -42,24 +41,30 @@ func (l *location) noteSnapshot(server string, now Instant) bool {
 	if server == l.left && l.server != "" {
 		left, l.doubtUntil = "", now.Add(failOverTime)
 	}
-	l.server, l.left, l.leftAt, l.returnAt = server, left, now, 0
+	l.server, l.left, l.arrivedAt, l.strayedAt = server, left, now, 0
 	return true
 }
 
-// mayMoveTo records that a probe has found another primary, and reports whether the node may go there.
-func (l *location) mayMoveTo(server string, now Instant) bool {
-	if server != l.left || server == "" {
+// mayMoveTo records that a probe has found another primary, and reports whether the node may go there. newestBeat is
+// the latest renewal that is stored there.
+//
+// A stale name can lead to a former primary, and that has stored no renewal since this node came to its present server.
+// A successor has, because it has replicated them or because nodes work there. So the node goes to a server without
+// such a renewal only when its probes have led there for staleTime.
+func (l *location) mayMoveTo(server string, newestBeat uint64, clock clock) bool {
+	since := l.arrivedAt
+	if server == l.left {
+		since = since.Add(staleTime) // other nodes may have left it later
+	}
+	if newestBeat == 0 || int64(newestBeat) >= clock.timeOfDayAt(since).UnixMilli() {
 		return true
 	}
-	if l.returnAt == 0 {
-		l.returnAt = max(l.leftAt.Add(minAway), now.Add(minReturnRun))
-	}
-	l.doubtUntil = now.Add(minReturnRun)
-	return now >= l.returnAt
+	l.strayedAt, l.doubtUntil = cmp.Or(l.strayedAt, clock.now), clock.now.Add(failOverTime)
+	return clock.now.Sub(l.strayedAt) >= staleTime
 }
 
 // confirm records that a probe has reached the present server.
-func (l *location) confirm() { l.returnAt = 0 }
+func (l *location) confirm() { l.strayedAt = 0 }
 
 func (l *location) beginMove(switchAt Instant) { l.isMoving, l.switchAt = true, switchAt }
 

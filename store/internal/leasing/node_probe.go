@@ -12,15 +12,16 @@ func (n *Node) HandleProbe(r ProbeResult) (moves bool) {
 		n.agenda.markAll(n.ids)
 	}
 	found := noAnswer
+	ownBeat, newestBeat := r.beats(n.prober.key)
 	switch {
 	case r.Outcome == ProbeBusy:
 		found = noObjection
 	case r.Outcome != ProbeAnswered:
-	case !n.isElsewhere(r):
+	case !n.isElsewhere(r, ownBeat):
 		found = noObjection
 		n.location.confirm()
 		n.absentees.confirm(n.now)
-	case n.absentees.mustFollow() || n.location.mayMoveTo(r.Server, n.now):
+	case n.absentees.mustFollow() || n.location.mayMoveTo(r.Server, newestBeat, n.clock):
 		found = newPrimary
 		n.location.beginMove(n.now.Add(n.announcementTime()))
 	}
@@ -33,10 +34,10 @@ func (n *Node) HandleRefusal() { n.outage.noteRefusal() }
 
 // announcementTime returns how long a move waits for the server to store its announcement.
 func (n *Node) announcementTime() time.Duration {
-	if !n.isRenewing() {
+	if !n.HasSession() || n.outage.isRefused {
 		return 0
 	}
-	return n.pace.repeatInterval(true) + n.pace.last
+	return writeTimeout(n.config.TTL) + 2*n.pace.slowLatency()
 }
 
 // isElsewhere reports whether a probe has reached a server other than this node's.
@@ -44,18 +45,15 @@ func (n *Node) announcementTime() time.Duration {
 // The names alone cannot tell: members of a group have different names and the same records, and some servers
 // have no name. But any server that shares this node's records has its last renewal, and a new primary has not.
 // The names decide only if that renewal may be older than the fail-over.
-func (n *Node) isElsewhere(r ProbeResult) bool {
-	if n.prober.beganAt < n.location.leftAt { // the node has reconnected meanwhile
+func (n *Node) isElsewhere(r ProbeResult, ownBeat uint64) bool {
+	hasReconnected, isSameName := n.prober.beganAt < n.location.arrivedAt, r.Server == n.location.server
+	if hasReconnected || isSameName && len(r.Sessions) == 0 {
 		return false
 	}
-	lacksRenewal := r.Session.session.Beat < n.prober.beat
 	probeIsRecent := n.prober.beganAt >= max(n.outage.changedAt, n.now.Add(-probeInterval(n.config.TTL)))
-	renewalIsRecent := n.isRenewing() && probeIsRecent
-	return lacksRenewal || !renewalIsRecent && r.Server != n.location.server
+	renewalIsRecent := probeIsRecent && n.HasSession() && !n.IsResting() && !n.outage.isOn
+	return ownBeat < n.prober.beat || !renewalIsRecent && !isSameName
 }
-
-// isRenewing reports whether this node's last confirmed renewal is at most a few seconds old.
-func (n *Node) isRenewing() bool { return n.HasSession() && !n.IsResting() && !n.outage.isOn }
 
 // clusterProbeAt returns from when this node probes for the whole cluster. One node does so for failOverTime after a
 // peer has gone missing, or after an outage that its child has survived. That is enough, because the others follow when
@@ -127,10 +125,12 @@ func (n *Node) routineProbeAt() Instant {
 		return often
 	case n.outage.isOn && !n.IsHolding(): // its store logs in after each time-out
 		return Never
+	case p.isDenied(): // the driver only looks whether the credential has changed
 	case n.IsResting():
 		return n.crowdProbeAt()
 	case !n.IsHolding() || n.sessions.census.withoutProbes > 0:
-		// A node that makes no probes could not follow the holder, and would take over on the former primary.
+		// A node that makes no probes could not follow the holder. If its password is rejected, the other holders'
+		// passwords probably are too, and their denials would add up.
 		seldom = Never
 	}
 	return min(seldom, max(n.clusterProbeAt(), often))

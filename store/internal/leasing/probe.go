@@ -15,8 +15,6 @@ const (
 
 // Probe asks the driver to log in beside the store's connection, and to call [Node.HandleProbe] with the result.
 type Probe struct {
-	Key string // of the record to read through the new connection
-
 	// Denied, if not zero, is a credential with which the driver must not log in. If the store's credential is
 	// still the same, the result is ProbeDenied.
 	Denied Credential
@@ -40,8 +38,18 @@ const (
 type ProbeResult struct {
 	Outcome    ProbeOutcome
 	Credential Credential
-	Server     string // who has answered, in the form of Changes.Server
-	Session    Record // the record of Probe.Key on that server
+	Server     string   // who has answered, in the form of Changes.Server
+	Sessions   []Record // on that server; may be empty if it is this node's server
+}
+
+// beats returns the Beat of one session on the server that has answered, and the highest Beat of all sessions there.
+func (r ProbeResult) beats(key string) (own, newest uint64) {
+	for _, s := range r.Sessions {
+		if newest = max(newest, s.session.Beat); s.key == key {
+			own = s.session.Beat
+		}
+	}
+	return own, newest
 }
 
 // finding is what a probe means for this node's leases.
@@ -50,7 +58,7 @@ type finding int
 const (
 	noObjection finding = iota // it has reached this node's server, or a busy one
 	newPrimary                 // the node moves there
-	noAnswer                   // it has failed, or has reached a server to which the node must not return
+	noAnswer                   // it has failed, or has reached a server that seems to be a former primary
 )
 
 // prober tracks this node's probes. At most one runs at a time.
@@ -59,7 +67,8 @@ type prober struct {
 
 	// The latest probe. Before the first one, the times are those of the node's start, when it logged in too.
 	beganAt, endedAt Instant // endedAt is Never while the probe runs
-	beat             uint64  // of this node's last confirmed renewal at beganAt
+	key              string  // of this node's session at beganAt
+	beat             uint64  // of that session's last confirmed renewal
 	finding          finding // of the latest probe that has ended
 
 	// The durations of the last two probes. A single slow probe may only have waited for the end of a stall.
@@ -75,15 +84,17 @@ type prober struct {
 
 func (p *prober) isRunning() bool { return p.endedAt == Never }
 
+func (p *prober) isDenied() bool { return p.denied != Credential{} }
+
 // begin returns a new probe. self is nil if this node has no session, and isNeeded is false for a routine probe.
 func (p *prober) begin(self *session, isNeeded bool, now Instant) *Probe {
 	p.beganAt, p.endedAt = now, Never
-	probe := &Probe{Key: SessionPrefix + "none", Denied: p.denied}
+	probe := &Probe{Denied: p.denied}
 	if self != nil {
-		probe.Key, p.beat = self.key, self.Beat
+		p.key, p.beat = self.key, self.Beat
 	}
 	if isNeeded && now >= p.retryAt {
-		probe.Denied, p.denied = Credential{}, Credential{}
+		probe.Denied, p.retryAt = Credential{}, now.Add(patience(p.ttl))
 	}
 	return probe
 }

@@ -228,18 +228,50 @@ func TestDeathBeforeAStallStopsNoChild(t *testing.T) {
 }
 
 func TestDeniedPasswordIsTriedAgainOnlyWhenItHasChanged(t *testing.T) {
-	onSite(t, 3, func(t *testing.T, w *world, holder *process) {
-		w.spoilLogins(loginDenied, w.nodes...)
-		w.run(10 * time.Minute)
-		for _, p := range w.nodes {
-			if p.link.probes > 1 {
-				t.Errorf("%s has logged in for %d probes", p.name, p.link.probes)
-			}
+	w := newSite(1, 10, 10, 0, nil)
+	w.run(2 * time.Minute)
+	w.spoilLogins(loginDenied, w.nodes...)
+	before := w.total(probes)
+	if w.run(10 * time.Minute); w.total(probes) > before+2 { // two holders may probe within one renewal
+		t.Errorf("%d probes of ten holders have logged in", w.total(probes)-before)
+	}
+
+	before = w.total(probes)
+	for _, p := range w.nodes {
+		p.link.password, p.link.faultUntil = 1, 0
+	}
+	if w.run(w.now + 2*routineInterval); w.total(probes) < before+10 {
+		t.Errorf("with a new password, only %d probes have logged in", w.total(probes)-before)
+	}
+}
+
+// The nodes have started after the fail-over, and so have never seen the former primary.
+func TestStaleNameLeadsNoNewNodeToAFormerPrimary(t *testing.T) {
+	onSite(t, 2, func(t *testing.T, w *world, _ *process) {
+		w.failOver(0, false, 0)
+		for _, p := range slices.Clone(w.nodes) {
+			w.crashes(p)
+			w.after(2*time.Second, func() { w.boot(p.host, 2) })
 		}
-		holder.link.password++
-		if w.run(w.now + routineInterval); holder.link.probes != 2 {
-			t.Errorf("the holder has logged in for %d probes, want 2", holder.link.probes)
-		}
+		w.run(w.now + 45*time.Second)
+		w.site.backAt = w.now
+		w.run(w.now + staleTime)
+		w.checkSettled(w.site.next)
+
+		// A node that starts there is a reason to hurry.
+		w.boot(lateHost, 1)
+		w.wantOneChild(time.Minute)
+		w.checkSettled(w.site.old)
+	})
+}
+
+func TestSwitchBackWithoutReplicationIsFollowed(t *testing.T) {
+	onSite(t, 3, func(_ *testing.T, w *world, _ *process) {
+		w.failOver(0, false, 0)
+		w.wantOneChild(2 * routineInterval)
+		w.site.backAt = w.now
+		w.wantOneChild(routineInterval + staleTime + worldTTL)
+		w.checkSettled(w.site.old)
 	})
 }
 

@@ -89,8 +89,8 @@ type sessionValue struct {
 	// promptly, or zero (rule Drop out). Releases up to 0.8 neither write nor read it.
 	Steady int64 `json:"steady,omitempty"`
 
-	// Probes says that the owner can follow other nodes to a new primary. Moving says that it is about to leave this
-	// server for one (rule Ask). Releases up to 0.9 neither write nor read these fields.
+	// Probes says that the owner can follow other nodes to a new primary, and has no rejected password.
+	// Moving says that it is about to leave this server (rule Ask). Releases up to 0.9 neither write nor read these fields.
 	Probes bool `json:"probes,omitempty"`
 	Moving bool `json:"moving,omitempty"`
 

@@ -81,7 +81,7 @@ func (w *world) hasSignOfFailOver() bool {
 		return true
 	}
 	isAfterOutage := s.wakeAt-faultAt > worldTTL/2
-	return isAfterOutage && !slices.ContainsFunc(w.nodes, func(p *process) bool {
+	return isAfterOutage && !s.isAnnouncementLost && !slices.ContainsFunc(w.nodes, func(p *process) bool {
 		l := p.link
 		fails := l.fault != loginWorks && l.faultUntil > s.moveAt
 		return l.lag > 0 || fails && (l.fault == loginFull || !s.pioneerIsPeer)

@@ -54,6 +54,8 @@ type site struct {
 	pioneerProbed bool // a probe has led it there, so it has announced its move
 	pioneerIsPeer bool // the others have seen it renew at the usual rate
 
+	isAnnouncementLost bool // a node has moved during a later stall of the old server
+
 	stops int
 }
 
@@ -86,11 +88,12 @@ func (w *world) noteArrival(p *process, at *server) {
 	case at == s.next && s.pioneer == nil:
 		s.pioneer, s.pioneerIsPeer = p, p.link.on != nil && !p.IsResting()
 		s.pioneerProbed = s.byProbe == p && p.own.current.Moving
-	case at == s.old && s.byProbe == p && w.now < s.backAt && w.now < p.link.movedAt+minAway:
+	case at == s.old && s.byProbe == p && w.now < s.backAt && w.now < p.link.movedAt+staleTime:
 		w.breaks(ruleNoWayBack, p.name, " returns")
 	case at == s.old && s.pioneer == p && w.now < s.backAt: // a reconnect has followed a stale name
 		s.pioneerProbed, s.pioneerIsPeer = false, false
 	}
+	s.isAnnouncementLost = s.isAnnouncementLost || s.byProbe == p && w.now > s.wakeAt && w.now < s.old.commitsAt
 	if p.link.on != nil {
 		p.link.movedAt = w.now
 	}
@@ -189,7 +192,7 @@ func (w *world) playFailOver() {
 			l.lag = w.upTo(time.Minute)
 		}
 		if w.IntN(4) == 0 {
-			l.strayFor = w.upTo(minAway)
+			l.strayFor = w.upTo(staleTime)
 		}
 		if l.fault == loginDenied {
 			w.after(l.faultUntil-w.now, func() { l.password++ })
@@ -205,7 +208,7 @@ func (w *world) playFailOver() {
 	if w.IntN(4) == 0 {
 		w.say(nil, "SWITCHES BACK")
 		s.backAt, s.old.records = w.now, maps.Clone(s.next.records)
-		w.run(w.now + leaveWithin + worldTTL) // the roll call waits for the dead
+		w.run(w.now + leaveWithin + staleTime) // the name may be stale, and nobody works there yet
 		w.checkSettled(s.old)
 	}
 }

@@ -216,7 +216,7 @@ func (w *world) followPrimary(p *process, do Ready) {
 	l.probes++
 	w.logIn(p, func() bool { return true }, func(s *server, outcome ProbeOutcome) {
 		if result.Outcome = outcome; s != nil {
-			result.Server, result.Session = w.nameOf(s), s.records[do.Probe.Key]
+			result.Server, result.Sessions = w.nameOf(s), s.snapshot()
 		}
 		w.input(p, w.delay(), func() {
 			w.say(p, "has probed:", outcome, result.Server)
