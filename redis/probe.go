@@ -5,9 +5,11 @@ import (
 	"context"
 	_ "embed"
 	"strings"
+	"sync"
 
 	"github.com/redis/go-redis/v9"
 
+	"highlander/internal/connect/redial"
 	"highlander/internal/hooks"
 	"highlander/store"
 )
@@ -40,39 +42,16 @@ func (s *redisStore) Credential(ctx context.Context) (password string) {
 	return password
 }
 
-// Probe implements [hooks.Prober]. It asks with a client of its own, because a pool would use an old connection. A
-// subscription and its pool cost two more logins, so it opens those only for a move.
+// Probe implements [hooks.Prober]. A subscription and its pool cost two logins, so it opens those only for a move.
 func (s *redisStore) Probe(ctx context.Context, moveTo func(hooks.Answer) bool) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	o := s.source.standalone()
-	patience := 2 * max(timeout, o.ReadTimeout)
-	client := newClient(&redis.Options{
-		Network: o.Network, Addr: o.Addr, Dialer: closingWith(ctx, o.Dialer), OnConnect: o.OnConnect, Protocol: o.Protocol, DB: o.DB,
-		Username: o.Username, Password: o.Password, CredentialsProvider: o.CredentialsProvider,
-		CredentialsProviderContext: o.CredentialsProviderContext, StreamingCredentialsProvider: o.StreamingCredentialsProvider,
-		DialTimeout: patience, ReadTimeout: patience, MaxRetries: -1, DialerRetries: 1,
-		DisableIdentity: true, MaintNotificationsConfig: withoutMaintenance(),
-	})
-
-	var reply []string
-	run := strings.TrimSuffix(s.Server(), unnamed)
-	if err := call(ctx, func() (err error) {
-		defer func() { _ = client.Close() }()
-		reply, err = probeScript.Eval(ctx, client, []string{s.hash}, run, store.SessionPrefix).StringSlice()
-		return err
-	}); err != nil {
-		return s.explain(s.source.explainLogin(o.Addr, err))
+	var running sync.WaitGroup
+	defer running.Wait()
+	answer, err := redial.HedgeLogin(ctx, &running, s.identify, func(hooks.Answer) {})
+	if err != nil || !moveTo(answer) {
+		return s.explain(err)
 	}
 
-	answer := hooks.Answer{Server: cmp.Or(reply[0], unnamed), Sessions: map[string]string{}}
-	for i := 2; i < len(reply); i += 2 {
-		answer.Sessions[reply[i-1]] = parseRecord(reply[i-1], reply[i]).Value
-	}
-	if !moveTo(answer) {
-		return nil
-	}
-	ctx, cancel = context.WithTimeout(ctx, 2*patience)
+	ctx, cancel := context.WithTimeout(ctx, redial.Limit)
 	defer cancel()
 	return s.subscriptions.Probe(ctx, func(sub *subscription) (bool, error) {
 		if sub.pool.isProgramClient() { // all its idle connections lead to the former primary
@@ -81,4 +60,30 @@ func (s *redisStore) Probe(ctx context.Context, moveTo func(hooks.Answer) bool) 
 		}
 		return true, nil
 	})
+}
+
+// identify asks with a client of its own, because a pool would use an old connection.
+func (s *redisStore) identify(ctx context.Context, progress *redial.Progress) (hooks.Answer, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	o := s.source.standalone()
+	client := newClient(&redis.Options{
+		Network: o.Network, Addr: o.Addr, Dialer: closingWith(ctx, o.Dialer), OnConnect: o.OnConnect, Protocol: o.Protocol, DB: o.DB,
+		Username: o.Username, Password: o.Password, CredentialsProvider: o.CredentialsProvider,
+		CredentialsProviderContext: o.CredentialsProviderContext, StreamingCredentialsProvider: o.StreamingCredentialsProvider,
+		DialTimeout: redial.Limit, ReadTimeout: redial.Limit, MaxRetries: -1, DialerRetries: 1,
+		DisableIdentity: true, MaintNotificationsConfig: withoutMaintenance(),
+	})
+	defer func() { _ = client.Close() }()
+
+	progress.Waiting(loginPatience)
+	reply, err := probeScript.Eval(ctx, client, []string{s.hash}, strings.TrimSuffix(s.Server(), unnamed), store.SessionPrefix).StringSlice()
+	if err != nil {
+		return hooks.Answer{}, s.source.explainLogin(o.Addr, err)
+	}
+	answer := hooks.Answer{Server: cmp.Or(reply[0], unnamed), Sessions: map[string]string{}}
+	for i := 2; i < len(reply); i += 2 {
+		answer.Sessions[reply[i-1]] = parseRecord(reply[i-1], reply[i]).Value
+	}
+	return answer, nil
 }

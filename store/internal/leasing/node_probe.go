@@ -121,8 +121,8 @@ func (n *Node) routineProbeAt() Instant {
 		return max(n.holdersSilentAt(), seldom)
 	case n.outage.isRefused && n.IsResting(): // no move can be announced here, so each node has to ask
 		return max(n.outage.changedAt.Add(n.loginTurn()), p.nextAt(patience(ttl)))
-	case n.outage.isRefused:
-		return often
+	case n.outage.isRefused: // twice as often, because a move may still save a lease
+		return p.nextAt(probeInterval(ttl) / 2)
 	case n.outage.isOn && !n.IsHolding(): // its store logs in after each time-out
 		return Never
 	case p.isDenied(): // the driver only looks whether the credential has changed
