@@ -240,7 +240,7 @@ func TestSilentConnectionGivesUpItsPlaceAtAPooler(t *testing.T) {
 	})
 }
 
-func TestRestingNodeWaitsForAServerThatHasJustAnswered(t *testing.T) {
+func TestRestingNodeWaitsForItsConnectionAfterALock(t *testing.T) {
 	play(t, outcome{}.login, func(s *scene) {
 		s.ctx = hooks.WithRole(s.ctx, func() hooks.Role { return hooks.Resting })
 		_, _ = s.Call(s.ctx, "old", outcome{err: errLocked}.request)
