@@ -14,7 +14,8 @@ import (
 	"highlander/store/internal/leasing"
 )
 
-// diagnosis decides why the server does not serve this node. Only the log and the reports depend on it.
+// diagnosis decides why the server does not serve this node. The log, the reports and the frequency of
+// probes depend on it.
 //
 // The cause is what the server has last stated, such as a lock. Otherwise the server is slow if it has
 // answered anything while a request was late, and unreachable if not. So a server that hangs completely

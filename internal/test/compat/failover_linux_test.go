@@ -170,7 +170,9 @@ func (f failOver) compare(o, released outcome) (violations []suite.Violation) {
 	if f.needsFencing() && f.blocksLogins() && f.wake < f.move { // until the move, only the old primary can be used
 		allowed += seconds(f.move - f.wake)
 	}
-	if o.gap > released.gap+allowed || o.stops > released.stops {
+	// A node keeps its place at a pooler for as long as a stall could be survived, and then it is too late to move.
+	mayStop := f.route == pgBouncer && f.fault == fallsSilent
+	if o.gap > released.gap+allowed || o.stops > released.stops && !mayStop {
 		violations = append(violations, ruleNoLater.Violationf("%d stops for %v instead of %d for %v", o.stops, o.gap, released.stops, released.gap))
 	}
 	return violations

@@ -195,8 +195,13 @@ func (n *Node) awaitStop(id *idState) Instant {
 	return Never
 }
 
-// SetServerCause sets the cause to record for leases that run out from now on. No decision depends on it.
-func (n *Node) SetServerCause(cause servererr.Cause) { n.claims.serverCause = cause }
+// SetServerCause sets why the server does not serve this node, or "" if it states another error. The cause is
+// recorded for leases that run out, and decides how often the node probes in an outage.
+func (n *Node) SetServerCause(cause servererr.Cause) {
+	if n.claims.serverCause = cause; cause == servererr.Locked {
+		n.outage.noteLock(n.now)
+	}
+}
 
 // endLease ends this node's lease of an id, if it holds one.
 func (n *Node) endLease(id *idState) {

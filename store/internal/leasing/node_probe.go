@@ -29,12 +29,12 @@ func (n *Node) HandleProbe(r ProbeResult) (moves bool) {
 	return found == newPrimary
 }
 
-// HandleRefusal is called after HandleWriteError if the server has refused the write, as a former primary may.
-func (n *Node) HandleRefusal() { n.outage.noteRefusal() }
+// isRefused reports whether the server rejects this node's requests with an error, as a former primary may.
+func (n *Node) isRefused() bool { return n.outage.isOn && n.claims.serverCause == "" }
 
 // announcementTime returns how long a move waits for the server to store its announcement.
 func (n *Node) announcementTime() time.Duration {
-	if !n.HasSession() || n.outage.isRefused {
+	if !n.HasSession() || n.isRefused() {
 		return 0
 	}
 	return writeTimeout(n.config.TTL) + 2*n.pace.slowLatency()
@@ -119,9 +119,10 @@ func (n *Node) routineProbeAt() Instant {
 		return often
 	case !n.HasSession(): // a node that only observes is on the right server while the holders renew there
 		return max(n.holdersSilentAt(), seldom)
-	case n.outage.isRefused && n.IsResting(): // no move can be announced here, so each node has to ask
-		return max(n.outage.changedAt.Add(n.loginTurn()), p.nextAt(patience(ttl)))
-	case n.outage.isRefused: // twice as often, because a move may still save a lease
+	case n.outage.isOn && n.IsResting() && n.now >= n.outage.lockEndsAt:
+		// No move can be announced on a server that commits nothing, so each node has to ask.
+		return max(n.holdersSilentAt().Add(n.loginTurn()), p.nextAt(patience(ttl)))
+	case n.isRefused(): // twice as often, because a move may still save a lease
 		return p.nextAt(probeInterval(ttl) / 2)
 	case n.outage.isOn && !n.IsHolding(): // its store logs in after each time-out
 		return Never

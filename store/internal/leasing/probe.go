@@ -149,9 +149,11 @@ func probeInterval(ttl time.Duration) time.Duration { return min(ttl*5/12, 5*tim
 // outage is the latest period in which this node's requests have failed or timed out.
 type outage struct {
 	isOn      bool    // no renewal has been confirmed since failedAt
-	isRefused bool    // the server has refused a write in this outage
 	failedAt  Instant // of the latest failure; zero if there was none
 	changedAt Instant // when isOn last changed
+
+	// A lock explains outages until lockEndsAt, because a slow server needs time to work off its backlog.
+	lockEndsAt Instant
 }
 
 func (o *outage) noteFailure(now Instant) {
@@ -160,11 +162,11 @@ func (o *outage) noteFailure(now Instant) {
 	}
 }
 
-func (o *outage) noteRefusal() { o.isRefused = o.isOn }
+func (o *outage) noteLock(now Instant) { o.lockEndsAt = now.Add(time.Minute) }
 
 func (o *outage) noteRenewal(now Instant) {
 	if o.isOn {
-		o.isOn, o.isRefused, o.changedAt = false, false, now
+		o.isOn, o.changedAt = false, now
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"highlander/internal/connect/servererr"
 )
 
 // onSite runs a scene with several seeds. It gets a settled cluster with one id, and that id's holder.
@@ -201,6 +203,19 @@ func TestCrowdLeavesAPrimaryThatCommitsNothing(t *testing.T) {
 	w.wantOneChild(2 * worldTTL)
 	w.checkSettled(w.site.next)
 	report(t, w, "none", 1)
+}
+
+func TestLockCostsACrowdNoProbes(t *testing.T) {
+	w := newSite(1, 30, 1, 0, nil)
+	resting := slices.DeleteFunc(slices.Clone(w.nodes), func(p *process) bool { return !p.IsResting() })
+	for _, p := range resting {
+		p.SetServerCause(servererr.Locked)
+	}
+	w.site.old.commitsAt = w.now + 2*worldTTL
+	w.run(w.site.old.commitsAt)
+	if probed := slices.DeleteFunc(resting, func(p *process) bool { return p.link.probes == 0 }); len(probed) > 0 {
+		t.Errorf("%d resting nodes have probed", len(probed))
+	}
 }
 
 func TestNodeThatIsLeftBehindLeavesTheWorkToOneThatCanLogIn(t *testing.T) {

@@ -54,7 +54,7 @@ type site struct {
 	pioneerProbed bool // a probe has led it there, so it has announced its move
 	pioneerIsPeer bool // the others have seen it renew at the usual rate
 
-	isAnnouncementLost bool // a node has moved during a later stall of the old server
+	isAnnouncementLost bool // the holder that probes has crashed, or has moved during a later stall
 
 	stops int
 }
@@ -127,6 +127,7 @@ func (w *world) aimAtProbe(p *process) {
 		case p.dead:
 		case s.moveAt != forEver && s.crashes > 0 && w.IntN(2) == 0:
 			s.crashes--
+			s.isAnnouncementLost = s.isAnnouncementLost || p.link.on == s.old && p.IsHolding()
 			w.crashes(p)
 		case s.moveAt != forEver && w.IntN(2) == 0:
 			w.input(p, 0, func() { p.HandleWatchError(); w.reconnect(p) })

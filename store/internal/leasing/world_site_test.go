@@ -153,7 +153,7 @@ func (w *world) sendOnLink(p *process, r Record) {
 		return
 	}
 	if s == w.site.old && w.site.refusesWrites {
-		w.input(p, w.delay(), func() { p.HandleWriteError(); p.HandleRefusal() })
+		w.input(p, w.delay(), func() { p.SetServerCause(""); p.HandleWriteError() })
 		return
 	}
 	takes := max(w.delay(), s.answersAt-w.now, s.commitsAt-w.now)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/connect/servererr"
 	"highlander/internal/test/suite"
 )
 
@@ -193,6 +194,7 @@ func (w *world) boot(host string, start int) *process {
 	w.say(p, "starts")
 	if w.site != nil {
 		p.link = &link{}
+		p.SetServerCause(servererr.Slow)
 		w.listen(p)
 		for _, id := range w.ids {
 			w.input(p, 0, func() { w.acquire(p, id) })
