@@ -71,6 +71,8 @@ type prober struct {
 	beat             uint64  // of that session's last confirmed renewal
 	finding          finding // of the latest probe that has ended
 
+	wasBusy bool // the latest probe that has ended found the server full or slow
+
 	// The durations of the last two probes. A single slow probe may only have waited for the end of a stall.
 	took, tookBefore time.Duration
 
@@ -101,6 +103,7 @@ func (p *prober) begin(self *session, isNeeded bool, now Instant) *Probe {
 
 func (p *prober) end(r ProbeResult, f finding, now Instant) {
 	p.endedAt, p.finding, p.awaitedUntil = now, f, 0
+	p.wasBusy = r.Outcome == ProbeBusy
 	p.took, p.tookBefore = now.Sub(p.beganAt), p.took
 	if r.Outcome != ProbeDenied {
 		p.denied = Credential{}

@@ -205,6 +205,24 @@ func TestCrowdLeavesAPrimaryThatCommitsNothing(t *testing.T) {
 	report(t, w, "none", 1)
 }
 
+func TestRiderIsNotReplacedWhileTheServerIsFull(t *testing.T) {
+	w := newWorld(1, faults{rideOut: time.Minute}, 0, 1, 0, false)
+	w.site = &site{old: &server{name: "old", records: map[string]Record{}}, moveAt: forEver, backAt: forEver}
+	holder := w.boot("a", 1)
+	w.run(worldTTL)
+	w.boot("b", 1)
+	w.run(faultAt)
+
+	w.spoilLogins(loginFull, w.nodes...)
+	holder.link.on = nil // its connection is gone
+	w.reconnect(holder)
+	w.wantOneChild(2 * time.Minute)
+	report(t, w, "none", 1)
+	if children := w.children(); len(children) != 1 || children[0] == holder {
+		t.Error("the standby has not taken over after the ride")
+	}
+}
+
 func TestLockCostsACrowdNoProbes(t *testing.T) {
 	w := newSite(1, 30, 1, 0, nil)
 	resting := slices.DeleteFunc(slices.Clone(w.nodes), func(p *process) bool { return !p.IsResting() })
