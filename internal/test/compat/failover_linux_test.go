@@ -164,6 +164,10 @@ func (f failOver) compare(o, released outcome) (violations []suite.Violation) {
 		return violations
 	}
 	allowed := clearlyLater
+	if f.hasPrimary() && (f.fault == hangs || f.fault == cannotCommit) {
+		// A standby whose old connection wakes first misses its peers a third of a TTL later. The roll call waits for it.
+		allowed += f.leaseTime() / 3
+	}
 	if f.isCrowd { // resting nodes may be late, and a roll call waits up to a TTL for them
 		allowed += f.leaseTime()
 	}
