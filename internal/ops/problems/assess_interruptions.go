@@ -7,6 +7,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
+	"highlander/internal/connect/servererr"
 	"highlander/internal/crontab/jobset"
 	"highlander/internal/hooks"
 )
@@ -26,6 +27,9 @@ const (
 
 	// standbyReturnTime is how much later than the holder a standby may return from an outage of the server.
 	standbyReturnTime = 30 * time.Second
+
+	// leaseEndDelay is how long a lost lease may outlast its outage or its run, because a job first tries to save its result.
+	leaseEndDelay = 10 * time.Second
 )
 
 // interruptionProblem returns the problem of a running id whose holders keep losing the lease, or the zero value.
@@ -37,19 +41,28 @@ func interruptionProblem(id highlander.IDStatus, members []highlander.Member, no
 		return Problem{}
 	}
 
-	last := series[0]
-	hasLeftBadHost := Host(series[1].Node) == Host(last.Node) && Host(id.Holder.Node) != Host(last.Node)
-	isFaultOfHost := hasLeftBadHost && wasConnectedAt(id.Holder.Node, members, series[1].Time)
+	last, earlier := series[0], series[1]
+	wasConnected := func(node string) bool { return wasConnectedAt(node, members, earlier.Time) }
+	hasLeftHost := Host(earlier.Node) == Host(last.Node) && Host(id.Holder.Node) != Host(last.Node)
+	isFaultOfHost := hasLeftHost && wasConnected(id.Holder.Node) && !wasStoppedAfter(last, id.History)
 	if !isFaultOfHost && len(series) < manyInterruptions {
 		return Problem{}
 	}
 
+	sharesOutage := func(m highlander.Member) bool {
+		return Host(m.Node) != Host(last.Node) && hadTroubleSince(m, earlier.Time)
+	}
+	isFaultOfServer := slices.ContainsFunc(members, sharesOutage) && !wasConnected(id.Holder.Node) && !wasConnected(id.Holder.Next)
+
 	p := Problem{Kind: Interrupted, Since: last.Time, isEvent: true}
 	p.cause = fmt.Sprintf("last on %s, which %s", Host(last.Node), reasonPhrase(last))
 	switch {
-	case hasLeftBadHost:
+	case isFaultOfServer:
+		p.cause = fmt.Sprintf("as the server was %s for all nodes", serverState(last))
+	case hasLeftHost:
 		p.cause += "; now on " + Host(id.Holder.Node)
-	case now.Sub(series[manyInterruptions-1].Time) < burstTime && !isScheduled(id):
+	}
+	if !hasLeftHost && now.Sub(series[manyInterruptions-1].Time) < burstTime && !isScheduled(id) {
 		p.Kind, p.Since, p.isEvent = InterruptedOften, series[len(series)-1].Time, false
 	}
 	lacksStandby := id.Holder.Next == "" && now.Sub(id.Holder.Since) >= standbyReturnTime
@@ -79,10 +92,32 @@ func interruptions(id highlander.IDStatus, now time.Time) (series []highlander.L
 	return series
 }
 
-// wasConnectedAt reports whether a node has been a member since before t. All nodes join anew after an outage of
-// the server that is long enough to move an id.
+// wasConnectedAt reports whether a node has been a member since before t, without any trouble with the server. Nodes
+// up to 0.9 do not publish their trouble, but they join anew after an outage that is long enough to move an id.
 func wasConnectedAt(node string, members []highlander.Member, t time.Time) bool {
-	return slices.ContainsFunc(members, func(m highlander.Member) bool { return m.Node == node && m.Since.Before(t) })
+	return slices.ContainsFunc(members, func(m highlander.Member) bool {
+		return m.Node == node && m.Since.Before(t) && !hadTroubleSince(m, t)
+	})
+}
+
+// hadTroubleSince reports whether a node had trouble with the server in the outage that ended a lease at t, or later.
+func hadTroubleSince(m highlander.Member, t time.Time) bool {
+	trouble, found := hooks.TroubleIn(m.Hint)
+	return found && (trouble.Until == 0 || trouble.Until > t.Add(-leaseEndDelay).UnixMilli())
+}
+
+// wasStoppedAfter reports whether the lease that followed a loss ended in a shutdown.
+func wasStoppedAfter(loss highlander.LeaseEnd, history []highlander.LeaseEnd) bool {
+	i := slices.Index(history, loss)
+	return i > 0 && history[i-1].Reason == highlander.ReasonStopped && Host(history[i-1].Node) == Host(loss.Node)
+}
+
+// serverState describes the server that has caused a loss.
+func serverState(loss highlander.LeaseEnd) string {
+	if cause := servererr.Cause(loss.Server); cause.IsReachable() {
+		return string(cause)
+	}
+	return "away"
 }
 
 // isLoss reports whether a lease has ended against the will of its holder. The lease that a node gives up after

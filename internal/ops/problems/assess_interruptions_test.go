@@ -1,10 +1,12 @@
 package problems
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"highlander"
+	"highlander/internal/hooks"
 )
 
 func TestInterruptions(t *testing.T) {
@@ -27,6 +29,11 @@ func TestInterruptions(t *testing.T) {
 	alone := running("x", "b#1", "", onA(cut, -1, -2)...)
 	alone.Holder.Since = minute(-1)
 	members := []highlander.Member{{Node: "b#1", Since: minute(-60)}, {Node: "reconnected#1", Since: night.Add(-time.Second)}}
+	for node, until := range map[string]time.Time{"troubled#1": night, "troubled#2": time.UnixMilli(0), "recovered#1": minute(-5)} {
+		members = append(members, highlander.Member{Node: node, Since: minute(-60), Hint: hooks.Trouble{Until: until.UnixMilli()}.AddTo("")})
+	}
+	locked := onA(cut, 0, -1, -2)
+	locked[0].Server = "locked"
 
 	for name, c := range map[string]struct {
 		id   highlander.IDStatus
@@ -56,6 +63,18 @@ func TestInterruptions(t *testing.T) {
 			running("x", "a#1", "", onA(cut, 0, -1, -2)...),
 			"keeps being interrupted since 2027-03-01 03:10:00 UTC, last on a, which could not reach the server",
 		},
+		"three restarts of the server": {
+			running("x", "a#1", "troubled#1", onA(cut, 0, -1, -2)...),
+			"keeps being interrupted since 2027-03-01 03:10:00 UTC, as the server was away for all nodes",
+		},
+		"three locks": {
+			running("x", "a#1", "troubled#2", locked...),
+			"keeps being interrupted since 2027-03-01 03:10:00 UTC, as the server was locked for all nodes",
+		},
+		"a bad link after an earlier outage of the server": {
+			running("x", "a#1", "recovered#1", onA(cut, 0, -1, -2)...),
+			"keeps being interrupted since 2027-03-01 03:10:00 UTC, last on a, which could not reach the server",
+		},
 		"a slow rhythm": {
 			heldBy("a#1", onA(cut, -9, -18, -27)...),
 			"interrupted repeatedly at 2027-03-01 03:03:00 UTC, last on a, which could not reach the server",
@@ -70,12 +89,15 @@ func TestInterruptions(t *testing.T) {
 		"one outage":                  {heldBy("b#1", onA(cut, 0)...), ""},
 		"two restarts of the server":  {heldBy("a#1", onA(cut, 0, -1)...), ""},
 		"the same, with a new holder": {heldBy("reconnected#1", onA(cut, 0, -1)...), ""},
+		"the same, and then a reboot": {heldBy("b#1", append(onA(highlander.ReasonStopped, 0), onA(cut, -1, -2)...)...), ""},
+		"the same, and then a move":   {heldBy("troubled#1", append(onA(highlander.ReasonMoved, 0), onA(cut, -1, -2)...)...), ""},
 		"deploys and moves":           {heldBy("b#1", append(onA(highlander.ReasonStopped, 0, 0, 0), onA(highlander.ReasonMoved, -1, -1)...)...), ""},
 		"deploys that kill":           {heldBy("b#1", ended(0, "a#2", died), ended(-1, "a#1", died), ended(-2, "c#1", cut)), ""},
 		"a crash loop that has ended": {afterDeaths, ""},
 		"the end of a second child":   {afterNetsplit, ""},
 	} {
-		got, _ := Assess(highlander.Report{Members: members, IDs: []highlander.IDStatus{c.id}}, night.Add(time.Second)).ProblemOf("x")
+		isOther := func(m highlander.Member) bool { return m.Node != c.id.Holder.Node && m.Node != c.id.Holder.Next }
+		got, _ := Assess(highlander.Report{Members: slices.DeleteFunc(slices.Clone(members), isOther), IDs: []highlander.IDStatus{c.id}}, night.Add(time.Second)).ProblemOf("x")
 		if got.Text() != c.want {
 			t.Errorf("%s: got %q, want %q", name, got.Text(), c.want)
 		}

@@ -193,10 +193,9 @@ func indexOfDisconnection(id highlander.IDStatus, run cron.Result) int {
 	if run.Outcome != cron.Interrupted {
 		return -1
 	}
-	const margin = 10 * time.Second // the lease can end after the run, because the holder first tries to save the result
 	return slices.IndexFunc(id.History, func(end highlander.LeaseEnd) bool {
 		return end.Reason == highlander.ReasonDisconnected && Host(end.Node) == Host(run.Node) &&
-			end.Time.After(run.Started) && end.Time.Before(endOf(run).Add(margin))
+			end.Time.After(run.Started) && end.Time.Before(endOf(run).Add(leaseEndDelay))
 	})
 }
 

@@ -3,6 +3,7 @@ package leasing
 import (
 	"time"
 
+	"highlander/internal/hooks"
 	"highlander/internal/placement"
 )
 
@@ -13,7 +14,10 @@ const maxWitnessWait = 6 * time.Second
 //
 // A node that was cut off cannot tell from the records whether the server has worked meanwhile, because they show
 // only the last renewal of each session. So each node publishes since when its own connection has been steady.
-// A node has dropped out if another node, its witness, has been steady throughout its outage.
+// A node has dropped out if another node, its witness, has been steady throughout its outage, and has renewed in it.
+//
+// A node with the same or a shorter TTL renews so often that being steady proves this. A node with a longer TTL could
+// sleep through a stall of the server. So it is a witness only by its [testimony].
 type connection struct {
 	ttl      time.Duration
 	dropouts placement.Dropouts[Instant]
@@ -24,8 +28,11 @@ type connection struct {
 	// steadySince is the wall-clock time since which the server has confirmed all renewals promptly, or zero.
 	steadySince time.Time
 
-	// unwitnessed has the last outage of this node on the clocks of the other nodes, until one of them is a witness.
+	wasTroubled bool // a request has failed or was slow at some time: see sessionValue.Troubled
+
+	// unwitnessed has the last outage of this node on the clock of each node that may still become a witness.
 	unwitnessed map[*session]beatSpan
+	ownOutage   beatSpan // the same outage on the clock of this node
 
 	// verdictAt is when a witness should have renewed, if the last outage may make this node sick. Until then the node
 	// does not resume work, which it might have to give up a moment later.
@@ -38,14 +45,31 @@ type beatSpan struct{ from, to int64 }
 // noteRenewal records a confirmed renewal. watchDelay is the poll interval of the watch.
 func (c *connection) noteRenewal(latency, watchDelay time.Duration, clock clock) {
 	c.isUp = c.isUp || latency < MaxRenewInterval(c.ttl)
-	if latency > writeTimeout(c.ttl)+watchDelay {
-		c.noteUnsteady()
+
+	// A poll follows each write at once, so a long poll interval must not excuse a stall.
+	if limit := writeTimeout(c.ttl); latency > limit+min(watchDelay, limit) {
+		c.noteTrouble()
 	} else if c.steadySince.IsZero() {
 		c.steadySince = clock.timeOfDay()
 	}
 }
 
+// noteTrouble records that a request has failed or was slow.
+func (c *connection) noteTrouble() {
+	c.noteUnsteady()
+	c.wasTroubled = true
+}
+
 func (c *connection) noteUnsteady() { c.steadySince = time.Time{} }
+
+func (c *connection) isSteady() bool { return !c.steadySince.IsZero() }
+
+// announcedTrouble returns sessionValue.Troubled. Old trouble is forgotten, to keep the renewals short.
+func (c *connection) announcedTrouble(clock clock) bool {
+	isOld := c.isSteady() && clock.timeOfDay().Sub(c.steadySince) > 2*hooks.DemotionAfterFailure
+	c.wasTroubled = c.wasTroubled && !isOld
+	return c.wasTroubled
+}
 
 // announcedSteady returns sessionValue.Steady. It withholds the time for a TTL, because on Kubernetes every
 // distinct session value creates a time series in kube-state-metrics.
@@ -57,9 +81,9 @@ func (c *connection) announcedSteady(clock clock) int64 {
 }
 
 // noteOutage records that no renewal after the one sent at renewedAt was confirmed in time.
-func (c *connection) noteOutage(renewedAt Instant, sessions *sessionTable, now Instant) {
+func (c *connection) noteOutage(renewedAt Instant, sessions *sessionTable, self *session, now Instant) {
 	c.isUp = false
-	c.noteUnsteady()
+	c.noteTrouble()
 	if c.dropouts.IsRecent(now) {
 		c.verdictAt = now.Add(min(slowestRenewInterval(c.ttl), maxWitnessWait))
 	}
@@ -68,31 +92,28 @@ func (c *connection) noteOutage(renewedAt Instant, sessions *sessionTable, now I
 		onItsClock := func(t Instant) int64 { return int64(s.Beat) + t.Sub(s.changedAt).Milliseconds() }
 		c.unwitnessed[s] = beatSpan{onItsClock(renewedAt), onItsClock(now)}
 	}
+	delete(c.unwitnessed, self)
+	c.ownOutage = beatSpan{int64(self.Beat), int64(self.Beat) + now.Sub(renewedAt).Milliseconds()}
 }
 
-// observe is called for each renewal of another node. It counts a dropout if that node is a witness.
-func (c *connection) observe(s *session, now Instant) {
-	outage, ok := c.unwitnessed[s]
-	if !ok || !s.isSteadySince(outage.from) || int64(s.Beat) < outage.to {
-		return
-	}
-	c.unwitnessed, c.verdictAt = nil, 0
-	c.dropouts.Note(now)
-}
-
-// tryEndWait ends the wait for a witness if no session can become one, and reports whether it has done so. That is
-// the case if this node is alone, or if all other nodes have returned from the same outage.
-func (c *connection) tryEndWait(self *session, now Instant) bool {
-	if now >= c.verdictAt {
-		return false
-	}
+// seekWitness counts a dropout if a session has become a witness of the last outage. It reports whether the wait for a
+// witness has ended early: one is found, this node is alone, or all other nodes have returned from the same outage.
+func (c *connection) seekWitness(now Instant) (hasEndedWait bool) {
 	for s, outage := range c.unwitnessed {
-		if s != self && s.isLive() && s.isSteadySince(outage.from) {
-			return false
+		isSteady := s.Steady != 0 && s.Steady <= outage.from
+		hasRenewedThroughout := ttlOf(s.sessionValue) <= c.ttl && int64(s.Beat) >= outage.to
+		hasTestified := c.ownOutage.from <= int64(s.Witnessed) && int64(s.Witnessed) <= c.ownOutage.to // also for a sibling on this host
+		switch {
+		case isSteady && (hasRenewedThroughout || hasTestified):
+			clear(c.unwitnessed)
+			c.dropouts.Note(now)
+		case !isSteady || !s.isLive():
+			delete(c.unwitnessed, s)
 		}
 	}
-	c.verdictAt = 0
-	return true
-}
 
-func (s *session) isSteadySince(beat int64) bool { return s.Steady != 0 && s.Steady <= beat }
+	if hasEndedWait = now < c.verdictAt && len(c.unwitnessed) == 0; hasEndedWait {
+		c.verdictAt = 0
+	}
+	return hasEndedWait
+}

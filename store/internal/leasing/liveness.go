@@ -6,6 +6,7 @@ import (
 
 	"highlander"
 	"highlander/internal/base/nodename"
+	"highlander/internal/hooks"
 )
 
 const (
@@ -142,6 +143,9 @@ func (l liveness) reportedMembers() (members, missing []highlander.Member) {
 		}
 		member := s.member()
 		member.Hint = s.Hint
+		if s.Troubled {
+			member.Hint = hooks.Trouble{Until: s.Steady}.AddTo(s.Hint)
+		}
 		if !l.isRenewing(s) {
 			member.SilentSince = s.lastRenewal()
 		}
