@@ -54,3 +54,17 @@ func TestJobsThatReturnOneByOneShareTheWarningOfInterruptions(t *testing.T) {
 	}
 	p.expect(time.Hour, "Warning over: job000: interrupted repeatedly")
 }
+
+func TestMessageAboutInterruptionsWaitsAMomentForTheStandbys(t *testing.T) {
+	p := newPager(t, "mailer")
+	p.hasLease = true
+	for range 3 {
+		p.expect(20 * time.Second)
+		p.interrupt("mailer")
+	}
+	mailer := p.ids["mailer"]
+	mailer.Holder.Since, mailer.Holder.Next = p.now, ""
+	p.ids["mailer"] = mailer
+	p.expect(2 * interval)
+	p.expect(interval, "mailer: keeps being interrupted")
+}

@@ -49,7 +49,7 @@ func ReportSlowJoin(ctx context.Context, id string, joined <-chan struct{}, clus
 	defer notifying.Wait()
 	if to.Notify != nil {
 		notifying.Go(func() {
-			for pauses := callPauses(); to.Notify(failure) != nil; {
+			for m, pauses := failure, callPauses(); to.Notify(m) != nil; m.Retries++ {
 				if !pauses.Sleep(ctx) || isFalseAlarm() {
 					return
 				}
@@ -72,7 +72,7 @@ func ReportSlowJoin(ctx context.Context, id string, joined <-chan struct{}, clus
 // notifyUntilDone runs --notify for m, and retries with backoff until it succeeds or ctx ends.
 func (r Receivers) notifyUntilDone(ctx context.Context, m Message) {
 	pauses := callPauses()
-	for ctx.Err() == nil && r.Notify(m) != nil {
+	for ; ctx.Err() == nil && r.Notify(m) != nil; m.Retries++ {
 		pauses.Sleep(ctx)
 	}
 }

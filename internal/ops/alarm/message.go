@@ -33,6 +33,7 @@ type Message struct {
 	IsRecovery bool   // the problem is over; ID and Kind repeat those of the message that reported it
 	IsWarning  bool   // the problem is a warning, which only --notify receives
 	Text       string // the human-readable message
+	Retries    int    // how many calls of --notify for this message have failed on this node
 
 	// Failure has the details of the problem, such as its node and its error. Fields that do not apply are
 	// zero.
@@ -59,6 +60,7 @@ func ofFailure(id string, source cronline.Source, f highlander.Failure, isFinal 
 func ofDeaths(id highlander.IDStatus) Message {
 	deaths := id.History[:hooks.CrashLoopFailures]
 	return ofFailure(id.ID, cronline.OriginOf(id.Checkpoint).Source, highlander.Failure{
+		Time:  deaths[0].Time,
 		Node:  deaths[0].Node,
 		Error: "its holders die or freeze, one after the other",
 		InRow: len(deaths),

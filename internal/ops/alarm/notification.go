@@ -84,8 +84,8 @@ func (t *tracker) updateNotifications(now time.Time) {
 			continue
 		}
 		isLocal := !a.isStored && !isFailure(a.Kind)
-		for _, k := range a.Keys {
-			if !t.hasNotification(k) && (isLocal || t.role == reporter) {
+		for _, k := range t.withoutSuperseded(a.Keys, a.Kind) {
+			if !t.isNotified(k, a.Kind) && (isLocal || t.role == reporter) {
 				t.addToNotification(now, t.adjustIfCutOff(*a), k, isLocal)
 			}
 		}
@@ -110,10 +110,16 @@ func (t *tracker) addToNotification(now time.Time, a alert, k key, isLocal bool)
 	if s, found := t.describe(k, a.Kind); found {
 		n.ID, n.Since, n.message = s.id, cmp.Or(s.since, time.Unix(a.Since, 0)).Unix(), ofProblems([]idProblem{s})
 	}
-	if a.Kind == problems.RunFailed && len(t.statusByKey) > 1 {
-		n.notBefore = now.Add(gatherTime)
-	}
+	n.notBefore = now.Add(t.gatherDelay(a.Kind))
 	t.notifications = append(t.notifications, n)
+}
+
+// gatherDelay returns how long a message of the given kind waits for other jobs that could share it.
+func (t *tracker) gatherDelay(kind problems.Kind) time.Duration {
+	if kind == problems.RunFailed && len(t.statusByKey) > 1 {
+		return gatherTime
+	}
+	return 0
 }
 
 // mayEnd reports whether the recovery of n may be sent once its ids have recovered. That requires that the
@@ -132,7 +138,11 @@ func (t *tracker) mayEnd(now time.Time, n *notification) bool {
 // alert yet, or with an error that a pause hides. It omits ids that another node now reports.
 func (t *tracker) stillFailing(n *notification) (failing keys) {
 	for _, k := range n.Keys {
-		isFailing := t.hasAlert(k) || t.hasError(k) || n.isHiddenByPause(t.statusByKey[k])
+		// The alert about interruptions stays open for ten minutes, which must not delay the end of a crash loop.
+		holdsBack := func(a *alert) bool {
+			return slices.Contains(a.Keys, k) && (a.Kind != problems.InterruptedOften || !isFailure(n.Kind))
+		}
+		isFailing := slices.ContainsFunc(t.alerts, holdsBack) || t.hasError(k) || n.isHiddenByPause(t.statusByKey[k])
 		if isFailing && !t.isReportedElsewhere(n, k) {
 			failing = append(failing, k)
 		}
@@ -167,7 +177,7 @@ func (n *notification) isHiddenByPause(id highlander.IDStatus) bool {
 }
 
 // nextCall returns a notification for which --notify should run now, and the message to send: the first
-// message, the recovery or a reminder for an error, or else the start or the end of a warning. It returns nil
+// message, the recovery, an update or a reminder for an error, or else the start or the end of a warning. It returns nil
 // if nothing is due. isRecordSaved is true if this node holds the reporter lease and has saved its checkpoint.
 // Otherwise only local notifications are sent.
 func (t *tracker) nextCall(now time.Time, isRecordSaved bool) (*notification, Message) {
@@ -179,7 +189,9 @@ func (t *tracker) nextCall(now time.Time, isRecordSaved bool) (*notification, Me
 			return n, t.ofFirstCall(n)
 		case t.mayEnd(now, n) && t.hasAnswer() && len(t.stillFailing(n)) == 0:
 			return n, t.ofEnd(n)
-		case now.Sub(time.Unix(n.Sent, 0)) >= t.program.reminderInterval() && slices.ContainsFunc(n.Keys, t.hasError):
+		case t.isUpdateDue(now, n):
+			return n, t.ofUpdate(n)
+		case now.Sub(time.Unix(n.Sent, 0)) >= t.program.reminderInterval() && slices.ContainsFunc(t.withoutSuperseded(n.Keys, n.Kind), t.hasError):
 			return n, t.ofReminder(n)
 		}
 	}
@@ -187,6 +199,25 @@ func (t *tracker) nextCall(now time.Time, isRecordSaved bool) (*notification, Me
 		return &n.notification, t.ofWarning(n)
 	}
 	return nil, Message{}
+}
+
+// isUpdateDue reports whether a job of n has failed by itself since a message about its interrupted run. The job's
+// kind of problem stays the same, so the new failure is sent as a further message of n.
+func (t *tracker) isUpdateDue(now time.Time, n *notification) bool {
+	return now.Unix() >= n.RecoveryNotBefore && slices.ContainsFunc(n.Keys, func(k key) bool {
+		at := n.unreportedFailure(t.statusByKey[k])
+		return !at.IsZero() && now.Sub(at) >= t.gatherDelay(n.Kind)
+	})
+}
+
+// isSuperseded reports whether the id k has failed since its error of the given kind began. The messages about that
+// failure then describe the id's current error.
+func (t *tracker) isSuperseded(k key, kind problems.Kind) bool {
+	return !isFailure(kind) && slices.ContainsFunc(t.alerts, func(a *alert) bool { return isFailure(a.Kind) && slices.Contains(a.Keys, k) })
+}
+
+func (t *tracker) withoutSuperseded(ids keys, kind problems.Kind) keys {
+	return slices.DeleteFunc(slices.Clone(ids), func(k key) bool { return t.isSuperseded(k, kind) })
 }
 
 // observeCall records the result of running --notify for the message m of n. After an error it schedules a
@@ -237,6 +268,10 @@ func (t *tracker) prepareForExit() {
 	}
 }
 
-func (t *tracker) hasNotification(k key) bool {
-	return slices.ContainsFunc(t.notifications, func(n *notification) bool { return slices.Contains(n.Keys, k) })
+// isNotified reports whether the id k has a notification that stands for an error of the given kind. Any failure (see
+// isFailure) needs the notification of a failure.
+func (t *tracker) isNotified(k key, kind problems.Kind) bool {
+	return slices.ContainsFunc(t.notifications, func(n *notification) bool {
+		return slices.Contains(n.Keys, k) && (isFailure(n.Kind) || !isFailure(kind))
+	})
 }

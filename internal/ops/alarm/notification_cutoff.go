@@ -44,7 +44,7 @@ func (t *tracker) adjustIfCutOff(a alert) alert {
 
 // isFalseAlarm reports whether an unsent notification about an outage or a missing holder can be dropped,
 // because the cluster now shows that its ids had a holder all along: their current leases began before the
-// notification was due, and they have no error now.
+// notification was due, and they have no error now that only this notification would report.
 func (t *tracker) isFalseAlarm(n *notification) bool {
 	isOfHolders := n.Kind == NoAnswer || n.Kind == problems.NoHolder
 	lackedHolder := func(k key) bool {
@@ -54,7 +54,7 @@ func (t *tracker) isFalseAlarm(n *notification) bool {
 		return !wasHeldAt(t.statusByKey[k].Holder, n.dueAt) || t.problemOf(k).Kind == problems.HolderSilent
 	}
 	return isOfHolders && n.Sent == 0 && !slices.ContainsFunc(n.Keys, lackedHolder) &&
-		!slices.ContainsFunc(t.stillFailing(n), t.hasError)
+		!slices.ContainsFunc(t.withoutSuperseded(t.stillFailing(n), n.Kind), t.hasError)
 }
 
 // wasHeldAt reports whether h is a holder whose lease began before t. It is false for the zero Holder.

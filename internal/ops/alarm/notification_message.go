@@ -16,7 +16,7 @@ import (
 // earlier calls failed.
 func (t *tracker) ofFirstCall(n *notification) Message {
 	var ids []idProblem
-	for _, k := range n.Keys {
+	for _, k := range t.withoutSuperseded(n.Keys, n.Kind) {
 		if s, found := t.describe(k, n.Kind); found {
 			ids = append(ids, s)
 		}
@@ -29,10 +29,21 @@ func (t *tracker) ofFirstCall(n *notification) Message {
 	return m
 }
 
+// ofUpdate returns the message about the jobs of n that have begun to fail by themselves: see isUpdateDue.
+func (t *tracker) ofUpdate(n *notification) Message {
+	var ids []idProblem
+	for _, k := range n.Keys {
+		if s, found := t.describe(k, n.Kind); found && !n.unreportedFailure(t.statusByKey[k]).IsZero() {
+			ids = append(ids, s)
+		}
+	}
+	return n.messageAbout(ids)
+}
+
 // ofReminder returns the daily reminder for a notification, which describes the errors that its ids have now.
 func (t *tracker) ofReminder(n *notification) Message {
 	var ids []idProblem
-	for _, k := range n.Keys {
+	for _, k := range t.withoutSuperseded(n.Keys, n.Kind) {
 		if s, found := t.describe(k, t.problemOf(k).Kind); found {
 			ids = append(ids, s)
 		}

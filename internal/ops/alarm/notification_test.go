@@ -316,7 +316,7 @@ func TestOnlyAStandbyLeavesAFailingJobToTheHolder(t *testing.T) {
 	p.expect(time.Minute, "backup: no holder")
 	p.work("backup", "sync")
 	p.failRun("sync")
-	p.expect(time.Minute)
+	p.expect(time.Minute, "sync: last run failed")
 
 	p.observeLease("a#1")
 	p.vacate("sync")

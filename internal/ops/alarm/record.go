@@ -110,7 +110,7 @@ func (t *tracker) load(checkpoint []byte) {
 		}
 	}
 	for _, n := range own.Notifications {
-		if n.removeReported(t.hasNotification) {
+		if n.removeReported(func(k key) bool { return t.isNotified(k, n.Kind) }) {
 			t.notifications = append(t.notifications, n)
 		}
 	}

@@ -35,7 +35,8 @@ const (
 // tracker decides which messages to send, based on successive cluster reports (the results of Inspect), and
 // remembers what has been sent. It does no I/O and reads no clock.
 //
-// Invariant: an id is in at most one alert.
+// Invariant: an id is in at most one alert of a failure (see isFailure), and in at most one alert of another error,
+// which is then the older of the two.
 type tracker struct {
 	program       Program
 	alerts        []*alert        // open errors, for --on-failure and --on-recovery; oldest first
@@ -143,7 +144,7 @@ func (t *tracker) observeError(now time.Time, err error) []Message {
 func (t *tracker) observeSent(m Message) {
 	t.lastSent = m
 	k := cronline.KeyOf(m.ID, nil)
-	if t.role == reporter && !t.hasAlert(k) {
+	if t.role == reporter && !t.isCovered(k, m.Failure, nil) {
 		t.add(m, k)
 	}
 }
@@ -170,7 +171,7 @@ func (t *tracker) observe(now time.Time, report highlander.Report) []Message {
 	default:
 		clear(t.failingSince)
 	}
-	return append(messages, t.reportRecoveries(now, t.assessment)...)
+	return append(messages, t.reportRecoveries(now, t.assessment, isHeard(t.self, report))...)
 }
 
 // outlivesLastHolder reports whether this node is a responsive member of the cluster, and no other responsive
@@ -178,13 +179,14 @@ func (t *tracker) observe(now time.Time, report highlander.Report) []Message {
 // reports the errors itself. The result is false if the server refuses writes, because all members then appear
 // silent.
 func (t *tracker) outlivesLastHolder(report highlander.Report) bool {
-	isHeard := func(node string) bool {
-		return slices.ContainsFunc(report.Members, func(m highlander.Member) bool { return m.Node == node && m.SilentSince.IsZero() })
-	}
-	return isHeard(t.self) && !slices.ContainsFunc(report.IDs, func(id highlander.IDStatus) bool {
+	return isHeard(t.self, report) && !slices.ContainsFunc(report.IDs, func(id highlander.IDStatus) bool {
 		last := lastNode(id)
-		return id.ID == t.program.IDs[0] && last != t.self && isHeard(last)
+		return id.ID == t.program.IDs[0] && last != t.self && isHeard(last, report)
 	})
+}
+
+func isHeard(node string, report highlander.Report) bool {
+	return slices.ContainsFunc(report.Members, func(m highlander.Member) bool { return m.Node == node && m.SilentSince.IsZero() })
 }
 
 // alertOnFailures opens alerts for the failures in a cluster report, so that they get a recovery later. It
@@ -212,7 +214,7 @@ func (t *tracker) alertOnFailures(now time.Time, ids []highlander.IDStatus) (mes
 			kind = problems.RunFailed
 			delete(t.passingSince, k)
 		}
-		if kind == "" || t.hasAlert(k) {
+		if kind == "" || t.isCovered(k, *f, id.Checkpoint) {
 			continue
 		}
 		m := ofFailure(id.ID, cronline.OriginOf(id.Checkpoint).Source, *f, kind == problems.Failed)
@@ -243,7 +245,7 @@ func (t *tracker) alertOnSentRuns(runs map[string]Message) {
 		return
 	}
 	for _, id := range t.assessment.IDs {
-		if m, isSent := runs[id.ID]; isSent && !t.hasAlert(keyOf(id)) {
+		if m, isSent := runs[id.ID]; isSent && !t.isCovered(keyOf(id), m.Failure, id.Checkpoint) {
 			t.add(m, keyOf(id))
 		}
 	}
@@ -255,10 +257,10 @@ func (t *tracker) alertOnSentRuns(runs map[string]Message) {
 func (t *tracker) reportDeaths(assessment problems.Assessment) (messages []Message) {
 	for _, id := range assessment.IDs {
 		p, _ := assessment.ProblemOf(id.ID)
-		if p.Kind != problems.CrashLoop || problems.DeathsInRow(id) < hooks.CrashLoopFailures || t.hasAlert(keyOf(id)) {
+		if p.Kind != problems.CrashLoop || problems.DeathsInRow(id) < hooks.CrashLoopFailures {
 			continue
 		}
-		if m := ofDeaths(id); t.add(m, keyOf(id)) {
+		if m := ofDeaths(id); !t.isCovered(keyOf(id), m.Failure, nil) && t.add(m, keyOf(id)) {
 			messages = append(messages, m)
 		}
 	}
@@ -283,8 +285,8 @@ func (t *tracker) reportLastingErrors(now time.Time, assessment problems.Assessm
 		since := cmp.Or(before[k], now)
 		t.failingSince[k] = since
 		byKind[p.Kind] = append(byKind[p.Kind], idProblem{key: k, id: id.ID, node: lastNode(id), since: cmp.Or(p.Since, since), problem: p})
-		// Do not wait with interruptions, because the next one may cut this node off and so reset its timer.
-		hasLasted := now.Sub(since) >= ReportAfter || p.Kind == problems.InterruptedOften && t.hasLease
+		// Report interruptions at once. The next interruption may cut this node off, which would restart its timer.
+		hasLasted := now.Sub(since) >= ReportAfter || p.Kind == problems.InterruptedOften && t.hasLease && !awaitsStandby(id, now)
 		if hasLasted && !slices.Contains(due, p.Kind) {
 			due = append(due, p.Kind)
 		}
@@ -294,6 +296,13 @@ func (t *tracker) reportLastingErrors(now time.Time, assessment problems.Assessm
 		messages = append(messages, t.report(byKind[kind])...)
 	}
 	return messages
+}
+
+// awaitsStandby reports whether the standbys of an id may still be returning from the same outage as its holder. A
+// message about interruptions waits for them, because only they can show that the server was away for all nodes.
+func awaitsStandby(id highlander.IDStatus, now time.Time) bool {
+	const reconnectTime = 3 * time.Second
+	return id.Holder.Next == "" && now.Sub(id.Holder.Since) < reconnectTime
 }
 
 // report records ids with the same kind of problem as reported, by adding them to an alert. It returns their
@@ -329,7 +338,10 @@ func (t *tracker) add(m Message, keys ...key) (isNew bool) {
 
 // reportRecoveries closes each alert whose ids have all recovered or been removed from the cluster, and returns
 // the recovery messages.
-func (t *tracker) reportRecoveries(now time.Time, assessment problems.Assessment) []Message {
+//
+// An id that was never held is listed only through the sessions of the nodes that want it, and those disappear while
+// the server refuses writes. So a missing id counts as removed only if isSelfHeard shows that the server stores sessions.
+func (t *tracker) reportRecoveries(now time.Time, assessment problems.Assessment, isSelfHeard bool) []Message {
 	isFailing := map[key]bool{}
 	for _, id := range assessment.IDs {
 		if p, _ := assessment.ProblemOf(id.ID); p.Severity == problems.Error || t.program.reportedFailure(id) != "" {
@@ -342,7 +354,8 @@ func (t *tracker) reportRecoveries(now time.Time, assessment problems.Assessment
 	return t.closeAlerts(func(a *alert, k key) bool {
 		// Interruptions that only slow down for a while must not cause a recovery and another message.
 		hasSlowedDown := a.Kind == problems.InterruptedOften && t.problemOf(k).Kind == problems.Interrupted
-		if isFailing[k] || hasSlowedDown {
+		isUnknown := k != clusterKey && t.statusByKey[k].ID == "" && !isSelfHeard
+		if isFailing[k] || hasSlowedDown || isUnknown {
 			return false
 		}
 		since := cmp.Or(before[k], now)
@@ -378,6 +391,11 @@ func (t *tracker) closeAlerts(hasRecovered func(*alert, key) bool) (messages []M
 
 func (t *tracker) hasAlert(k key) bool {
 	return slices.ContainsFunc(t.alerts, func(a *alert) bool { return slices.Contains(a.Keys, k) })
+}
+
+// isCovered reports whether an open alert of the id k stands for the failure f: see alert.covers.
+func (t *tracker) isCovered(k key, f highlander.Failure, checkpoint []byte) bool {
+	return slices.ContainsFunc(t.alerts, func(a *alert) bool { return slices.Contains(a.Keys, k) && a.covers(f, checkpoint) })
 }
 
 // hasAnswer reports whether the latest attempt to inspect the cluster succeeded.

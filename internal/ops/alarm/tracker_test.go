@@ -28,7 +28,7 @@ type bench struct {
 
 func newBench(t *testing.T, ids ...string) *bench {
 	b := &bench{tracker: newTracker(Program{IDs: ids}, "b#1"), t: t, now: time.Unix(1e9, 0), ids: map[string]highlander.IDStatus{}}
-	b.role = reporter
+	b.role, b.members = reporter, []highlander.Member{{Node: b.self}}
 	b.work(ids...)
 	return b
 }

@@ -19,11 +19,11 @@ func (t *tracker) updateWarnings(now time.Time) {
 		return
 	}
 
-	shown := t.warningsOfIDs
+	shown := t.warningsOfIDs(now)
 	if t.program.isCluster() {
-		shown = t.warningsOfCluster
+		shown = t.warningsOfCluster()
 	}
-	t.warnings.observe(now, shown(), func(w warningID) bool { return t.problemOf(w.key).Kind.MayHide(w.group) })
+	t.warnings.observe(now, shown, func(w warningID) bool { return t.problemOf(w.key).Kind.MayHide(w.group) })
 }
 
 // warningsOfCluster returns the warnings about hosts and the cluster. It serves [WatchCluster], whose program
@@ -36,9 +36,9 @@ func (t *tracker) warningsOfCluster() (all []warning) {
 	return all
 }
 
-func (t *tracker) warningsOfIDs() (all []warning) {
+func (t *tracker) warningsOfIDs(now time.Time) (all []warning) {
 	for _, id := range t.assessment.IDs {
-		if p, _ := t.assessment.ProblemOf(id.ID); t.isWarningToSend(id, p) {
+		if p, _ := t.assessment.ProblemOf(id.ID); t.isWarningToSend(id, p, now) {
 			all = append(all, warning{warningID{p.Kind, keyOf(id)}, idProblem{id: id.ID, node: lastNode(id), problem: p}})
 		}
 	}
@@ -46,12 +46,12 @@ func (t *tracker) warningsOfIDs() (all []warning) {
 }
 
 // isWarningToSend reports whether p, the problem of id, is a warning that --notify should get if it lasts.
-func (t *tracker) isWarningToSend(id highlander.IDStatus, p problems.Problem) bool {
+func (t *tracker) isWarningToSend(id highlander.IDStatus, p problems.Problem, now time.Time) bool {
 	switch p.Kind {
 	case problems.Paused, problems.Unsteady: // a pause is intentional, and a child that failed is restarted
 		return false
 	case problems.Interrupted: // the alert about frequent interruptions stays open for as long as this warning
-		return !t.hasAlert(keyOf(id))
+		return !t.hasAlert(keyOf(id)) && !awaitsStandby(id, now)
 	case problems.NoStandby:
 		// Avoid redundant messages. A missing host gets its own warning, and all jobs of a crontab have the
 		// same standbys, so only the warning of Program.IDs[0] is sent. A command with --restart no or --wait

@@ -2,6 +2,7 @@ package alarm
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -290,15 +291,16 @@ func (w *Watcher) round(ctx context.Context) {
 	}
 }
 
-// errNoRecords stands for a report that lacks even this node. Such a report has no id that could show a problem.
-var errNoRecords = errors.New("its records are gone, as when the table was dropped, and this node has not stored them again")
+// noRecords is the cause of a report that lacks even this node, if the cluster states no other cause.
+const noRecords = "its records are gone, as when the table was dropped, and this node has not stored them again"
 
+// inspect returns an error for an empty report, because that has no id that could show a problem.
 func (w *Watcher) inspect(ctx context.Context) (highlander.Report, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, inspectTimeout, fmt.Errorf("no answer within %v", inspectTimeout))
 	defer cancel()
 	report, err := w.cluster.Inspect(ctx)
 	if err == nil && len(report.Members) == 0 && len(report.IDs) == 0 {
-		err = errNoRecords
+		err = errors.New(cmp.Or(report.Pause.Cause, noRecords))
 	}
 	return report, err
 }

@@ -91,6 +91,7 @@ func (w *Watcher) nextCall() (*notification, Message) {
 
 // call runs --notify for m and saves the result, even if ctx has ended during the call.
 func (w *Watcher) call(ctx context.Context, n *notification, m Message) (ok bool) {
+	m.Retries = n.failures
 	err := w.to.Notify(m)
 	w.tracker.observeCall(time.Now(), n, m, err)
 	w.save(context.WithoutCancel(ctx), requestTimeout) // short, since the process may be exiting

@@ -286,6 +286,27 @@ func TestBrokenReleaseDoesNotSilenceItsMessage(t *testing.T) {
 	}
 }
 
+func TestNotifyThatFailsByItselfRunsOnceForEachTry(t *testing.T) {
+	t.Parallel()
+	root := t.TempDir()
+	writeScript(t, root+"/v1/job", "echo first release")
+	writeScript(t, root+"/v2/job", "exit 1")
+	writeScript(t, root+"/tell", "echo >>"+root+"/calls; exit 1")
+	must(t, os.Symlink("v1", root+"/current"))
+	p := prepare(t, "cron", "--id", "job", "--schedule", "@every 1s", "--cluster", patientAlone, "--notify", root+"/tell", "--", "./job")
+	p.cmd.Path, _ = filepath.Abs(p.cmd.Path)
+	p.cmd.Env = append(p.cmd.Env, "ROOT="+root)
+	p.inShell(`cd "$ROOT/current"; exec "$@"`).start()
+	p.stdout.next("first release")
+
+	must(t, os.Symlink("v2", root+"/next"))
+	must(t, os.Rename(root+"/next", root+"/current"))
+	p.stderr.next("--notify has failed")
+	if calls, err := os.ReadFile(root + "/calls"); len(calls) != 1 {
+		t.Errorf("the first try has run the command %d times: %v", len(calls), err)
+	}
+}
+
 func TestCrontabThatIsMountedByItselfAndReplacedIsStale(t *testing.T) {
 	t.Parallel()
 	suite.NeedCI(t)

@@ -153,7 +153,7 @@ func (a *Alarm) notify(m alarm.Message) error {
 		state = "recovered"
 	}
 
-	if err := a.run(notifyFlag, a.cfg.Notify, append(alarmEnviron(m), "HIGHLANDER_STATE="+state)); err != nil {
+	if err := a.run(notifyFlag, a.cfg.Notify, append(alarmEnviron(m), "HIGHLANDER_STATE="+state), m.Retries); err != nil {
 		a.log.Error("--notify has failed", "id", m.ID, "problem", m.Kind, "state", state, "error", err)
 		return err
 	}
@@ -173,7 +173,7 @@ func (a *Alarm) deliver(m alarm.Message) {
 		return
 	}
 
-	if err := a.run(flag, args, alarmEnviron(m)); err != nil {
+	if err := a.run(flag, args, alarmEnviron(m), 0); err != nil {
 		a.log.Error(flag+" has failed", "id", m.ID, "error", err)
 	} else {
 		a.log.Info(flag+" has run", "id", m.ID, "problem", m.Kind)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,23 +16,35 @@ import (
 const maxAlarmCommands = 8
 
 const (
-	notifyFlag   = "--notify"
-	exitNotFound = 127 // the shell's code for a program that does not exist
+	notifyFlag = "--notify"
+
+	// The shell's exit codes for a program that it has not started.
+	exitCannotExecute = 126
+	exitNotFound      = 127
 )
 
-// run runs the command of a flag. A broken release must not silence the message about it, so a command that
-// fails there is tried in the release in which highlander was started. Only --notify may run twice for one
-// message, so the other commands are tried again only if they were not found.
-func (a *Alarm) run(flag string, args, env []string) error {
-	err := a.runIn("", flag, args, env)
-	if exit, ok := errors.AsType[guard.Exit](err); !ok || exit.Code != exitNotFound && flag != notifyFlag {
-		return err
+// run runs the command of a flag for a message. A broken release must not silence the message about it, so the
+// release in which highlander was started stands in for the current one: at once if the command cannot be started,
+// and in every second try of a --notify that keeps failing. Its exit code does not show whether the release is the cause.
+func (a *Alarm) run(flag string, args, env []string, retries int) error {
+	former, hasFormer := workdir.Former()
+	var err error
+	if !hasFormer || retries%2 == 0 {
+		if err = a.runIn("", flag, args, env); !hasFormer || !hasNotStarted(err) {
+			return err
+		}
 	}
-	if dir, ok := workdir.Former(); ok && a.runIn(dir, flag, args, env) == nil {
-		a.log.Info("sent a message from the first release, because its command fails in the current one", "flag", flag, "directory", dir, "error", err)
-		return nil
+
+	if formerErr := a.runIn(former, flag, args, env); formerErr != nil {
+		return cmp.Or(err, fmt.Errorf("in the first release, %s: %w", former, formerErr))
 	}
-	return err
+	a.log.Info("sent a message from the first release, because its command has failed in the current one", "flag", flag, "directory", former)
+	return nil
+}
+
+func hasNotStarted(err error) bool {
+	exit, ok := errors.AsType[guard.Exit](err)
+	return ok && (exit.Code == exitNotFound || exit.Code == exitCannotExecute)
 }
 
 // runIn runs a command in dir, or in highlander's working directory if dir is empty, and returns its result when

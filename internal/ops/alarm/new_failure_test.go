@@ -1,0 +1,170 @@
+package alarm
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"highlander"
+	"highlander/cron"
+	"highlander/internal/ops/problems"
+)
+
+func (p *pager) crashLoop(id string) {
+	p.fail(id, highlander.Failure{InRow: 3, Since: p.now, Error: "exit 3", Output: "no such table"})
+}
+
+// pastRun is a run of a job, with its times in seconds before the present.
+type pastRun struct {
+	outcome    cron.Outcome
+	tick, took int
+}
+
+// setRuns gives a job its results, the newest first. All of them that are not skipped form a series of failures.
+func (p *pager) setRuns(id string, runs ...pastRun) {
+	var results []string
+	f := highlander.Failure{Error: "exit 3", Output: "no such table"}
+	for _, r := range runs {
+		tick := p.now.Add(-time.Duration(r.tick) * time.Second)
+		results = append(results, fmt.Sprintf(`{"t":%d,"o":%q,"a":1,"d":%d}`, tick.UnixMilli(), r.outcome, 1000*r.took))
+		if r.outcome.IsFailure() {
+			if f.InRow++; f.InRow == 1 {
+				f.Tick = tick
+			}
+			f.Since = tick.Add(time.Duration(r.took) * time.Second)
+		}
+	}
+	p.setCheckpoint(id, `{"cron":1,"last":"2001-01-01T00:00:00Z","results":[%s]}`, strings.Join(results, ","))
+	p.fail(id, f)
+}
+
+// open opens an alert of the given kind, and sends its notification.
+func (p *pager) open(id string, kind problems.Kind) {
+	m := Message{ID: id, Kind: kind, Text: id + ": " + string(kind), Failure: highlander.Failure{Since: p.now}}
+	p.add(m, keyOf(p.ids[id]))
+	p.markStored(record{Alerts: p.alerts})
+	p.expect(interval, m.Text)
+}
+
+func TestNoOpenErrorHidesANewFailure(t *testing.T) {
+	for _, kind := range []problems.Kind{
+		problems.NoHolder, problems.HolderSilent, problems.Stuck, problems.InterruptedOften,
+		problems.Overdue, problems.ClockAhead, problems.RunHangs, problems.TickMissed,
+	} {
+		for failure, begin := range map[problems.Kind]func(*pager){
+			problems.CrashLoop: func(p *pager) { p.crashLoop("x") },
+			problems.RunFailed: func(p *pager) { p.setRuns("x", pastRun{cron.Failed, 1, 1}) },
+		} {
+			t.Run(fmt.Sprint(failure, " after ", kind), func(t *testing.T) {
+				p := newPager(t, "x")
+				p.open("x", kind)
+				begin(p)
+				if m := p.expect(interval, "x: "+string(failure))[0]; m.Kind != failure || m.Failure.Output != "no such table" {
+					t.Errorf("the message is %+v", m)
+				}
+
+				p.handOver()
+				p.expect(time.Minute)
+				p.now = p.now.Add(remindAfter)
+				p.expect(time.Minute, "Reminder: x: "+string(failure))
+				p.mend("x")
+				p.expect(time.Minute, "x: recovered ("+string(kind), "x: recovered ("+string(failure))
+			})
+		}
+	}
+}
+
+func TestFailureWithTheCauseOfAnOpenErrorIsNotSent(t *testing.T) {
+	for name, c := range map[string]struct {
+		kind problems.Kind
+		fail func(p *pager, opened time.Time)
+	}{
+		"the failures have left no holder": {problems.NoHolder, func(p *pager, opened time.Time) {
+			p.fail("x", highlander.Failure{InRow: 3, Since: opened})
+		}},
+		"the child is still stuck": {problems.Stuck, func(p *pager, _ time.Time) {
+			p.fail("x", highlander.Failure{InRow: 3, Since: p.now, Stuck: true})
+		}},
+		"the silent holder had a run": {problems.HolderSilent, func(p *pager, _ time.Time) {
+			p.setRuns("x", pastRun{cron.Interrupted, 60, 0})
+		}},
+		"the run that hung fails": {problems.RunHangs, func(p *pager, _ time.Time) {
+			p.setRuns("x", pastRun{cron.Failed, 600, 600}, pastRun{cron.Skipped, 540, 0})
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newPager(t, "x")
+			opened := p.now
+			p.open("x", c.kind)
+			c.fail(p, opened)
+			p.expect(time.Minute)
+		})
+	}
+}
+
+func TestInterruptionsDoNotDelayTheEndOfACrashLoop(t *testing.T) {
+	p := newPager(t, "mailer")
+	p.hasLease = true
+	for range 3 {
+		p.expect(time.Minute)
+		p.interrupt("mailer")
+	}
+	p.expect(time.Minute, "mailer: keeps being interrupted")
+	p.crashLoop("mailer")
+	p.expect(time.Minute, "mailer: crash loop")
+	p.mend("mailer")
+	p.expect(recoverAfter+interval, "mailer: recovered (crash loop")
+	p.expect(time.Hour, "mailer: recovered (keeps being interrupted")
+}
+
+func TestHoldersThatKeepDyingAreSentBesideAnotherError(t *testing.T) {
+	b := newBench(t, "mailer")
+	b.vacate("mailer")
+	b.expect(time.Minute, "mailer: no holder")
+
+	b.work("mailer")
+	mailer := b.ids["mailer"]
+	for i := range 3 {
+		death := highlander.LeaseEnd{Time: b.now.Add(-time.Duration(i) * time.Second), Node: fmt.Sprint("c#", i), Reason: highlander.ReasonDied}
+		mailer.History = append(mailer.History, death)
+	}
+	b.ids["mailer"] = mailer
+	b.expect(2*interval, "mailer: crash loop")
+}
+
+func TestInterruptedRunDoesNotHideTheNextFailure(t *testing.T) {
+	p := newPager(t, "backup", "sync")
+	for _, id := range p.program.IDs {
+		p.setRuns(id, pastRun{cron.Interrupted, 1, 1})
+	}
+	first := p.expect(time.Minute, "backup: last run failed")[0]
+
+	p.setRuns("sync", pastRun{cron.Interrupted, 1, 1}, pastRun{cron.Interrupted, 61, 1})
+	p.expect(time.Minute)
+
+	p.setRuns("sync", pastRun{cron.Failed, 1, 1}, pastRun{cron.Interrupted, 61, 1}, pastRun{cron.Interrupted, 121, 1})
+	update := p.expect(time.Minute, "sync: last run failed")[0]
+	if update.ID != first.ID || !update.Failure.Since.Equal(first.Failure.Since) {
+		t.Errorf("%+v does not match %+v", update, first)
+	}
+
+	p.handOver()
+	p.setRuns("sync", pastRun{cron.Failed, 1, 1}, pastRun{cron.Failed, 61, 1}, pastRun{cron.Interrupted, 121, 1}, pastRun{cron.Interrupted, 181, 1})
+	p.expect(time.Minute)
+	p.mend("backup", "sync")
+	p.expect(time.Minute, "backup and 1 more: recovered")
+}
+
+func TestIDThatVanishesWithAllSessionsIsNotRemoved(t *testing.T) {
+	p := newPager(t, "mailer")
+	p.vacate("mailer")
+	p.expect(time.Minute, "mailer: no holder")
+
+	members := p.members
+	p.members = nil
+	delete(p.ids, "mailer")
+	p.bench.expect(time.Minute)
+	p.members = members
+	p.expect(time.Minute, "mailer: removed")
+}
