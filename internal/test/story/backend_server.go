@@ -1,14 +1,18 @@
 package story
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"highlander"
+	"highlander/internal/base/retry"
 	"highlander/internal/connect/servererr"
 	"highlander/internal/hooks"
 	"highlander/internal/test/suite"
@@ -22,6 +26,8 @@ type server struct {
 	config   Cluster
 	recorder *recorder
 	mirror   *mirror // nil unless the nodes poll
+
+	stopNeighbours func()
 
 	switchOvers atomic.Int32
 	blockage    atomic.Pointer[blockage] // nil while writes pass
@@ -42,10 +48,39 @@ func newServer(c Cluster, r *recorder) *server {
 	if c.Kind == Polling {
 		s.mirror = newMirror(s.Open())
 	}
+	s.stopNeighbours = s.startNeighbours()
 	return s
 }
 
+// startNeighbours starts the nodes of [Cluster.Neighbours].
+func (s *server) startNeighbours() (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	for i, ttl := range s.config.Neighbours {
+		running.Go(func() {
+			n, _ := s.joinWith(fmt.Sprint("neighbour", i), ttl)
+			defer func() { _ = n.Close() }() // it fails during an outage
+			if !retry.Sleep(ctx, time.Duration(i)*second) {
+				return
+			}
+			idle := highlander.ServiceFunc(func(ctx context.Context) error {
+				<-ctx.Done()
+				return nil
+			})
+			_ = highlander.Wrap(n, highlander.ChildSpec{ID: "neighbour", Service: idle}, highlander.WithLogger(suite.Logger())).Serve(ctx) // it ends with ctx
+		})
+	}
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
 func (s *server) join(_ context.Context, name string) (node, func()) {
+	return s.joinWith(name, cmp.Or(s.config.TTLOf[Host(name)], s.config.ttl()))
+}
+
+func (s *server) joinWith(name string, ttl time.Duration) (_ node, crash func()) {
 	client := s.Open()
 	var records store.Store = client
 	if s.mirror != nil {
@@ -54,7 +89,7 @@ func (s *server) join(_ context.Context, name string) (node, func()) {
 
 	cluster, err := store.New(&distantStore{Store: records, client: client, server: s}, store.Options{
 		Name:    name,
-		TTL:     s.config.ttl(),
+		TTL:     ttl,
 		RideOut: s.config.RideOut,
 		Logger:  suite.Logger(),
 		Clock:   func() time.Duration { return time.Duration(time.Now().UnixNano()) },
@@ -140,6 +175,7 @@ func (s *server) recordRest(r store.Record) {
 }
 
 func (s *server) close() {
+	s.stopNeighbours()
 	if s.mirror != nil {
 		s.mirror.stop()
 	}

@@ -11,8 +11,10 @@
 //	go test ./internal/test/story -run DrawnEmbedded -embedded-seeds 500
 //	go test ./internal/test/story -run DrawnCrowd -crowd-seeds 500
 //	go test ./internal/test/story -run DrawnSickStories -sick-seeds 500
+//	go test ./internal/test/story -run DrawnPatchNights -patch-seeds 500
 //
 // In the stories of [DrawSick] and [DrawSickEmbedded], the link of one host stays bad until the end.
+// In those of [DrawPatchNight], all hosts are sound, and the server is away several times.
 //
 // The stories of [DrawCrowd] run on a server with a lowered [Cluster.CrowdSize], so that standbys rest.
 //

@@ -20,6 +20,7 @@ var (
 	aimedSeeds    = flag.Uint64("aimed-seeds", suite.Seeds()/20, "how many stories to draw with aimed faults")
 	crowdSeeds    = flag.Uint64("crowd-seeds", suite.Seeds()/40, "how many stories to draw with standbys that rest")
 	sickSeeds     = flag.Uint64("sick-seeds", suite.Seeds()/50, "how many stories to draw with a sick host on a server")
+	patchSeeds    = flag.Uint64("patch-seeds", suite.Seeds()/50, "how many stories to draw with repeated outages of the server")
 	embeddedSeeds = flag.Uint64("embedded-seeds", embeddedSeedCount(), "how many stories to draw for the embedded cluster")
 	firstSeed     = flag.Uint64("first-seed", suite.FirstSeed(), "the seed of the first story")
 	oneSeed       = flag.Uint64("seed", 0, "play only the story of this seed, and log its whole journal")
@@ -58,6 +59,8 @@ func TestDrawnCrowdStories(t *testing.T) {
 func TestDrawnEmbeddedStories(t *testing.T) { playSeeds(t, DrawEmbedded, *embeddedSeeds) }
 
 func TestDrawnSickStories(t *testing.T) { playSeeds(t, DrawSick, *sickSeeds) }
+
+func TestDrawnPatchNights(t *testing.T) { playSeeds(t, DrawPatchNight, *patchSeeds) }
 
 func TestDrawnSickEmbeddedStories(t *testing.T) { playSeeds(t, DrawSickEmbedded, *embeddedSeeds/3) }
 

@@ -163,7 +163,7 @@ func (c *crontabRule) checkRetired() {
 		}
 	}
 	// A line that always has a run keeps its former id.
-	keepsID := func(l Line) bool { return l.Renamed && !l.Edited && l.Overlap && l.Takes >= l.Every }
+	keepsID := func(l Line) bool { return l.Renamed != l.Edited && l.Overlap && l.Takes >= l.Every }
 	want := c.program.Crontab.idsIn(c.Processes[i].CrontabVersion)
 	if len(listed) != len(want) || !slices.Equal(listed, want) && !slices.ContainsFunc(c.program.Crontab.Lines, keepsID) {
 		c.failf(crontabName, s.At, "the cluster lists the jobs %q, want %q", listed, want)

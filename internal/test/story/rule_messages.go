@@ -36,11 +36,13 @@ func (c messagesRule) check() {
 
 	c.checkRecoveriesHaveMessages()
 	c.checkWarnings()
+	c.checkNoHostIsBlamed()
 	for _, child := range c.children {
 		c.checkNoRepetition(child.ID)
 		c.checkOutageMessages(child.ID)
 		c.checkEndIsReported(child.ID)
 		c.checkCalls(child.ID)
+		c.checkNoFailureIsHidden(child.ID)
 	}
 	for _, w := range c.program.Workers {
 		c.checkWorkerMessages(w)
@@ -53,15 +55,27 @@ func (c messagesRule) check() {
 
 func (m *Message) isOfOutage() bool { return m.Kind == alarm.NoAnswer }
 
+// isOfFailure reports whether a message is about a failure of the work, which no other open message may hide.
+func (m *Message) isOfFailure() bool {
+	return m.Kind == problems.CrashLoop || m.Kind == problems.RunFailed || m.Kind == problems.Failed
+}
+
 // messagesOf returns the messages about an id itself.
 func (c messagesRule) messagesOf(id string) []*Message {
 	return filter(c.Messages, func(m *Message) bool { return m.ID == id && !m.isOfOutage() })
 }
 
-// isReported reports whether the last message about an id up to t is not a recovery.
+// isReported reports whether a problem of an id is open at t.
 func (c messagesRule) isReported(id string, t time.Duration) bool {
 	messages := filter(c.messagesOf(id), func(m *Message) bool { return m.At <= t })
-	return len(messages) > 0 && !last(messages).IsRecovery
+	return endsOpen(messages)
+}
+
+// endsOpen reports whether messages leave a problem open. A failure may begin and end during another error.
+func endsOpen(messages []*Message) bool {
+	isOpen := func(messages []*Message) bool { return len(messages) > 0 && !last(messages).IsRecovery }
+	isOfInterruptions := func(m *Message) bool { return m.Kind == problems.InterruptedOften }
+	return isOpen(messages) || isOpen(filter(messages, isOfInterruptions))
 }
 
 // isWatched reports whether one process has served, and has been in touch with the cluster, during a span.
@@ -97,7 +111,7 @@ func (c messagesRule) checkNoRepetition(id string) {
 	for i := 1; i < len(messages); i++ {
 		before, m := messages[i-1], messages[i]
 		isUnsaved := c.outageOf(before.Process, Span{before.At, before.At + messageDelay}) != nil
-		isRepeated := !m.IsRecovery && !m.IsImmediate && !before.IsRecovery
+		isRepeated := !m.IsRecovery && !m.IsImmediate && !before.IsRecovery && (before.isOfFailure() || !m.isOfFailure())
 		if isRepeated && !isUnsaved && !c.lacksQuorum(m) {
 			c.failf(id, m.At, "it is reported again as %q, after %q at %s", m.Kind, before.Kind, clock(before.At))
 		}
@@ -155,10 +169,19 @@ func (c messagesRule) checkNewcomersReport(id string, o *Outage) {
 	for _, p := range c.Processes {
 		unreached := Span{p.From, p.From + reportAfter + messageDelay}
 		own := filter(sent, func(m *Message) bool { return m.Process == p })
-		if o.Only == nil && o.Cause == "" && p.From > o.From && o.covers(unreached) && p.serving().covers(unreached) && len(own) != 1 {
+		isNewcomer := o.Only == nil && o.Cause == "" && p.From > o.From && o.covers(unreached) && p.serving().covers(unreached)
+		if isNewcomer && (len(own) > 1 || len(own) == 0 && !c.isReportedByItsHost(id, p, c.untilReconnected(o))) {
 			c.failf(id, o.To, "%v has started in the outage, and reports it %d times", p, len(own))
 		}
 	}
+}
+
+// isReportedByItsHost reports whether an embedded node of the host of p has sent an error of an id during a span.
+// Such nodes see each other without a quorum, so only one of them reports. It may know of a more urgent error too.
+func (c messagesRule) isReportedByItsHost(id string, p *Process, during Span) bool {
+	return c.cluster.Kind == Embedded && slices.ContainsFunc(c.messagesOf(id), func(m *Message) bool {
+		return m.Process.Host == p.Host && !m.IsRecovery && during.contains(m.At)
+	})
 }
 
 // checkWorkerMessages requires a message when a worker does not run, and allows none while it works.
@@ -209,10 +232,10 @@ func (c messagesRule) checkEndIsReported(id string) {
 	}
 
 	messages := filter(c.messagesOf(id), func(m *Message) bool {
-		return m.At <= end.At && !c.isKilledBeforeRecovery(m) && !c.isLostWithTheQuorum(m)
+		return m.At <= end.At && !c.isKilledBeforeRecovery(m) && !c.isLostWithTheQuorum(m) && !c.isLastWordOfShutdown(m)
 	})
 	mayWait := len(messages) > 0 && last(messages).Kind == problems.InterruptedOften && c.mayBeInterrupted(end.At)
-	if len(messages) > 0 && !last(messages).IsRecovery && !c.endedUnwatched(last(messages)) && !mayWait {
+	if len(messages) > 0 && !last(messages).IsRecovery && !c.endedUnwatched(last(messages)) && !c.endedWithoutReporter(last(messages)) && !mayWait {
 		c.failf(id, end.At, "it works again, and that is not reported")
 	}
 	outages := filter(c.Messages, func(m *Message) bool { return m.ID == id && m.isOfOutage() })
@@ -243,6 +266,24 @@ func (c messagesRule) isLostWithTheQuorum(m *Message) bool {
 	}
 	stored := last(c.Snapshots).Status(m.ID).Failure
 	return stored == nil || stored.Time.Before(m.Failure.Time)
+}
+
+// isLastWordOfShutdown reports whether a node has sent "no holder" without its quorum, while it was the last one in a
+// shutdown of all nodes: see docs/design/life-of-a-message.md.
+func (c messagesRule) isLastWordOfShutdown(m *Message) bool {
+	staysLonger := func(p *Process) bool { return p != m.Process && p.contains(m.Process.To) && p.Stopping > m.At }
+	isLast := m.Process.Stopping <= m.At && !slices.ContainsFunc(c.Processes, staysLonger)
+	return c.cluster.Kind == Embedded && m.Kind == problems.NoHolder && !m.IsRecovery && isLast
+}
+
+// endedWithoutReporter reports whether a crash loop began after another process was killed, and ended before a new
+// reporter could take over from that process: see docs/design/life-of-a-message.md.
+func (c messagesRule) endedWithoutReporter(m *Message) bool {
+	return m.Kind == problems.CrashLoop && m.IsImmediate && slices.ContainsFunc(c.Processes, func(p *Process) bool {
+		vacancy := Span{p.To, p.To + c.cluster.ttl() + handOverTime + roundInterval}
+		hasRecovered := func(r *Run) bool { return r.From >= m.At && r.covers(Span{vacancy.To - minRecoveryTime, vacancy.To}) }
+		return p.Killed && vacancy.contains(m.At) && slices.ContainsFunc(c.runs[m.ID], hasRecovered)
+	})
 }
 
 // endedUnwatched reports whether a failed run was followed by a success within moments, while the

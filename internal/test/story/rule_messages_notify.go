@@ -38,7 +38,7 @@ func (c messagesRule) checkCallsAlternate(calls, messages []*Message) {
 		case m.IsRecovery && (i == 0 || !mayRepeat):
 			c.failf(m.ID, m.At, "--notify hears of a recovery from %q alone", m.Kind)
 		case m.IsRecovery:
-		case i > 0 && !calls[i-1].IsRecovery && !mayRepeat:
+		case i > 0 && !calls[i-1].IsRecovery && !mayRepeat && !c.tellsOfNewFailure(m, calls[i-1]):
 			c.failf(m.ID, m.At, "--notify hears of %q again, after %s", m.Kind, clock(calls[i-1].At))
 		case len(messages) == 0 || messages[0].At > m.At:
 			c.failf(m.ID, m.At, "--notify hears of %q, which --on-failure does not know", m.Kind)
@@ -65,7 +65,6 @@ func (c messagesRule) checkNoCallIsLost(calls, messages []*Message) {
 		return
 	}
 
-	endsOpen := func(calls []*Message) bool { return len(calls) > 0 && !last(calls).IsRecovery }
 	isOfID := func(m *Message) bool { return !m.isOfOutage() } // the end of an outage ends no other problem
 	for _, m := range messages {
 		// A later call is the message itself or its recovery; an earlier one may still stand.

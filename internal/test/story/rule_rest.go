@@ -150,7 +150,7 @@ func (c restRule) checkRegained(child Child) {
 		p, gap := lost.Process, Span{lost.Told, next.From}
 		outages := filter(c.Outages, func(o *Outage) bool { return o.affects(p) && c.untilReconnected(o).overlaps(gap) })
 		waited := p.serving().covers(gap) && !c.mayBeIneligible(child, p, gap) && !c.mayHaveGivenUp(child, p, gap.To)
-		if len(outages) == 1 && outages[0].Only == nil && waited && !c.mayAwaitDeadHeir(child, p, gap) {
+		if len(outages) == 1 && outages[0].Only == nil && waited && !c.mayAwaitDeadHeir(child, p, gap) && !c.mayOvertakeRollCall(next.Process, outages[0]) {
 			c.failf(child.ID, next.From, "after the outage it starts on %v, though %v has a higher priority", next.Process, p)
 		}
 	}
@@ -164,6 +164,13 @@ func (c restRule) mayAwaitDeadHeir(child Child, holder *Process, gap Span) bool 
 		left, isLeft := c.sessionLeftBy(heir, 0)
 		return isLeft && left.overlaps(gap) && child.Placement.compare(heir, holder) > 0
 	})
+}
+
+// mayOvertakeRollCall reports whether a process has started in a switch-over in which another one has ended. The older
+// processes then wait for the ended one in their roll call, while the newcomer knows of no switch-over.
+func (c restRule) mayOvertakeRollCall(newcomer *Process, o *Outage) bool {
+	hasEnded := func(p *Process) bool { return p.From < o.From && o.contains(p.To) }
+	return slices.Contains(c.SwitchOvers, o.Span) && newcomer.From >= o.From && slices.ContainsFunc(c.Processes, hasEnded)
 }
 
 // mayHaveGivenUp reports whether a process may go last at t for another reason than an outage.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"highlander/internal/connect/servererr"
 	"highlander/internal/ops/problems"
 )
 
@@ -26,6 +27,35 @@ func TestLinkOfTheOnlyHostFlapsAndCausesOneMessage(t *testing.T) {
 				calls := slices.Concat(j.Calls, j.Warnings)
 				if len(calls) != 1 || calls[0].Kind != kind || !strings.Contains(calls[0].Text, "on a, which could not reach the server") {
 					t.Errorf("--notify was called %d times; want one call that names the host and the cause", len(calls))
+				}
+			})
+		})
+	}
+}
+
+func TestCleanHandOverAfterRestartsOfTheServerBlamesNoHost(t *testing.T) {
+	for _, handOver := range []Action{Restart{}, Request{Verb: Move, ID: "worker"}} {
+		t.Run(describe(handOver), func(t *testing.T) {
+			restart := Event{After: 30 * second, Action: Refuse{8 * second}}
+			playOn(t, servers, incidentOf(placedWorker(prefersA), restart, restart, Event{After: 30 * second, Action: handOver}), expectMessages())
+		})
+	}
+}
+
+func TestIDThatWasNeverHeldOutlastsAServerThatRefusesWrites(t *testing.T) {
+	nowhere := Program{Workers: []Worker{{Child: Child{ID: "mailer", Ineligible: hosts}}}}
+	besideAnother := Program{Workers: slices.Concat(nowhere.Workers, placedWorker(prefersA).Workers)}
+	full := Event{After: minute, Action: Block{2 * minute, servererr.Full}}
+	for name, s := range map[string]Story{
+		"alone":                 incidentOf(nowhere, full),
+		"beside another worker": incidentOf(besideAnother, full),
+	} {
+		t.Run(name, func(t *testing.T) {
+			playOn(t, servers, s, func(t *testing.T, j *Journal) {
+				for _, m := range slices.Concat(j.Messages, j.Calls) {
+					if strings.Contains(m.Text, "removed") || strings.Contains(m.Text, "dropped") {
+						t.Errorf("a message is %q", m.Text)
+					}
 				}
 			})
 		})

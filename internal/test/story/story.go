@@ -25,6 +25,12 @@ type Cluster struct {
 
 	RideOut time.Duration // on a server: see store.Options
 
+	// TTLOf has the hosts on a server whose replicas have another TTL. Only the rule about a sick host allows for it.
+	TTLOf map[Host]time.Duration
+
+	// Neighbours has the TTL of each node that another program has on the server. The first holds that program's id.
+	Neighbours []time.Duration
+
 	// CrowdSize is the number of nodes on a server above which standbys rest. Zero leaves the product's
 	// default, which no story reaches.
 	CrowdSize hooks.CrowdSize
