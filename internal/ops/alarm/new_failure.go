@@ -23,42 +23,42 @@ func (a *alert) covers(f highlander.Failure, checkpoint []byte) bool {
 	}
 
 	job, _ := cron.DecodeStatus(checkpoint)
-	runs := failedRunsUpTo(f, job)
-	if len(runs) == 0 { // the job has not saved the run yet
+	i := slices.IndexFunc(job.Results, func(r cron.Result) bool { return r.Tick.Equal(f.Tick) && r.Outcome.IsFailure() })
+	if i < 0 { // the job has not saved the run yet
 		return true
 	}
-	wasDueInRun := func(r cron.Result) bool { return r.Tick.After(f.Tick) && r.Tick.Before(endOf(runs[0])) }
+	run := job.Results[i]
+	wasDueInRun := func(r cron.Result) bool { return r.Tick.After(run.Tick) && r.Tick.Before(endOf(run)) }
 	isEndOfHang := a.Kind == problems.RunHangs && slices.ContainsFunc(job.Results, wasDueInRun)
-	return isEndOfHang || runs[0].Outcome == cron.Interrupted
+	return isEndOfHang || run.Outcome == cron.Interrupted
 }
 
-// unreportedFailure returns when a job of n first failed by itself after a message about its interrupted run, or zero.
+// unreportedFailure returns when a job of n first failed by itself after a message about only interrupted runs, or zero.
 // That message blamed the node or the server.
 func (n *notification) unreportedFailure(id highlander.IDStatus) (at time.Time) {
 	if n.Kind != problems.RunFailed || id.Failure == nil {
 		return time.Time{}
 	}
 	job, _ := cron.DecodeStatus(id.Checkpoint)
-	for _, run := range failedRunsUpTo(*id.Failure, job) {
-		switch isReported := endOf(run).Unix() <= n.Sent; {
-		case isReported && run.Outcome == cron.Interrupted:
+	wasInterrupted := false
+	for _, run := range job.Results {
+		isReported := endOf(run).Unix() <= n.Sent
+		switch {
+		case run.Outcome == cron.Succeeded && wasInterrupted:
 			return at
+		case run.Outcome == cron.Interrupted:
+			wasInterrupted = wasInterrupted || isReported
+		case !run.Outcome.IsFailure():
 		case isReported:
 			return time.Time{}
-		case run.Outcome != cron.Interrupted:
+		case !run.Tick.After(id.Failure.Tick): // or else its output is not stored yet
 			at = endOf(run)
 		}
 	}
-	return time.Time{}
-}
-
-// failedRunsUpTo returns the run of f and the failed runs before it, the newest first, or nil if job lacks that run.
-func failedRunsUpTo(f highlander.Failure, job cron.Status) []cron.Result {
-	runs := slices.DeleteFunc(slices.Clone(job.Results), func(r cron.Result) bool { return !r.Outcome.IsFailure() })
-	if i := slices.IndexFunc(runs, func(r cron.Result) bool { return r.Tick.Equal(f.Tick) }); i >= 0 {
-		return runs[i:]
+	if !wasInterrupted {
+		return time.Time{}
 	}
-	return nil
+	return at
 }
 
 func endOf(run cron.Result) time.Time { return run.Started.Add(run.Duration) }

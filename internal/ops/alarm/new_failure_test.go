@@ -168,3 +168,13 @@ func TestIDThatVanishesWithAllSessionsIsNotRemoved(t *testing.T) {
 	p.members = members
 	p.expect(time.Minute, "mailer: removed")
 }
+
+func TestInterruptionAmongKnownFailuresCausesNoMessage(t *testing.T) {
+	p := newPager(t, "sync")
+	p.setRuns("sync", pastRun{cron.Failed, 2, 1})
+	p.expect(time.Minute, "sync: last run failed")
+
+	// The interrupted run began before that message, and has no duration because its node died.
+	p.setRuns("sync", pastRun{cron.Failed, 1, 1}, pastRun{cron.Interrupted, 61, 0}, pastRun{cron.Failed, 62, 1})
+	p.expect(time.Minute)
+}

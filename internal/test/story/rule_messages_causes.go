@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"highlander/cron"
 	"highlander/internal/ops/problems"
 )
 
@@ -42,10 +43,8 @@ func (c messagesRule) mayEndAHang(m *Message, calls []*Message) bool {
 // tellsOfNewFailure reports whether a call may follow an open one: it is about a failure and the open call is not, or
 // it is about a run that has failed by itself and the open call is about an interrupted run.
 func (c messagesRule) tellsOfNewFailure(m, open *Message) bool {
-	hasFailed := func(m *Message) bool {
-		return slices.ContainsFunc(c.runs[m.ID], func(r *Run) bool { return r.Tick == m.Failure.Tick.Sub(epoch) && r.isFailure() })
-	}
-	return m.isOfFailure() && !open.isOfFailure() || open.Kind == problems.RunFailed && !hasFailed(open) && hasFailed(m)
+	isInterrupted := func(m *Message) bool { return strings.HasPrefix(m.Failure.Error, string(cron.Interrupted)) }
+	return m.isOfFailure() && !open.isOfFailure() || open.Kind == problems.RunFailed && isInterrupted(open) && !isInterrupted(m)
 }
 
 // checkNoHostIsBlamed requires that no message about interruptions names a host, if only the server was ever away.
