@@ -107,6 +107,9 @@ func (l *life) service() Service {
 		ReportRun:        func(end hooks.RunEnd) { l.reportRunEnd(h, end) },
 		InheritFailures:  func(runs hooks.FailedRuns) { h.update(func(s *failureSeries) { s.inherit(runs) }) },
 	}
+	if e := l.options.eligibility; e != nil {
+		control.EligibilityInterval = e.Interval
+	}
 	if lease, ok := h.lease.(hooks.JobLease); ok {
 		control.Pinner = lease
 		control.WasForgotten = lease.WasForgotten()

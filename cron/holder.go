@@ -47,6 +47,7 @@ type holder struct {
 	daemons       daemons
 	attemptEnded  chan struct{}  // signaled whenever an attempt has sent a result
 	takesTicks    bool           // in the last call of step, this holder was allowed to start runs
+	suspended     bool           // see cronline.Spec.Suspended
 	attempted     bool           // an attempt has started during this lease
 	checkedAt     time.Time      // when the eligibility check last ran while the job was queued; otherwise zero
 	joined        *cronline.Join // the start time and history from the crontab that followLine applied last
@@ -245,10 +246,14 @@ func (h *holder) step(ctx context.Context, message string) error {
 		h.answer(ctx, r)
 	}
 	for {
-		checkTime, ineligible := h.checkEligibility()
-		if ineligible != nil && h.runCtx.Err() == nil {
+		checkBegan := time.Now()
+		if ineligible := h.checkEligibility(); ineligible != nil && h.runCtx.Err() == nil {
 			return cmp.Or(h.leaveAttemptToNextHolder(ctx), ineligible)
 		}
+		if h.hasPreparedAttempt() && !h.line.CheckNode(h.dueSince()) {
+			return h.leaveAttemptToNextHolder(ctx) // which is this holder, if the check passes again
+		}
+		checkTime := time.Since(checkBegan)
 		if err := h.save(ctx); err != nil || !h.hasPreparedAttempt() {
 			return err
 		}
@@ -270,11 +275,11 @@ func (h *holder) mayAdvance(ctx context.Context) bool {
 }
 
 // isWaiting reports whether the job is waiting in its crontab's queue to start a run.
-func (h *holder) isWaiting() bool { return h.takesTicks && h.queueClient.isWaiting() }
+func (h *holder) isWaiting() bool { return h.takesTicks && !h.suspended && h.queueClient.isWaiting() }
 
 func (h *holder) advanceNow(ctx context.Context) {
 	h.takesTicks = h.takesTicks && ctx.Err() == nil
-	if now := wallClock(); h.mayAdvance(ctx) {
+	if now := wallClock(); h.mayAdvance(ctx) && !h.suspended {
 		h.reportClock(now)
 		h.advance(now)
 	}
@@ -303,23 +308,31 @@ func (h *holder) answer(ctx context.Context, r request) {
 }
 
 // checkEligibility runs the node's eligibility check (--only-if) if an attempt is prepared or
-// queued, and returns how long the check took. The check comes before the attempt is saved, so that
-// a node that dies during the check loses no tick.
+// queued. The check comes before the attempt is saved, so that a node that dies during the check
+// loses no tick. A job of a named crontab has no check of its own: see Line.CheckNode.
 //
 // A job that waits in its crontab's queue runs the check during that wait, and trusts the result
 // for clockCheckInterval. If each job ran the check only when its turn came, the durations of all
 // the checks would add up.
-func (h *holder) checkEligibility() (took time.Duration, err error) {
+func (h *holder) checkEligibility() (err error) {
 	isCurrent := time.Since(h.checkedAt) < clockCheckInterval
 	if (h.hasPreparedAttempt() || h.isWaiting()) && !isCurrent {
-		start := time.Now()
 		err = h.control.CheckEligibility(h.runCtx)
-		h.checkedAt, took = time.Now(), time.Since(start)
+		h.checkedAt = time.Now()
 	}
 	if !h.isWaiting() {
 		h.checkedAt = time.Time{}
 	}
-	return took, err
+	return err
+}
+
+// dueSince returns since when the prepared attempt has been due. For @reboot that is the take-over, so
+// that all such jobs of a crontab share a check.
+func (h *holder) dueSince() time.Time {
+	if h.plan.kind.RunsAtTakeOver && !h.Run.Manual {
+		return time.Time{}
+	}
+	return h.Run.Tick.time()
 }
 
 // leaveAttemptToNextHolder undoes the attempt that is prepared but not started, and saves the
@@ -334,7 +347,7 @@ func (h *holder) leaveAttemptToNextHolder(ctx context.Context) error {
 // that message, or "".
 func (h *holder) wait(ctx context.Context) (message string) {
 	now, sleep := wallClock(), clockCheckInterval
-	if at := h.wakeAt(now); !at.IsZero() && h.mayAdvance(ctx) {
+	if at := h.wakeAt(now); !at.IsZero() && h.mayAdvance(ctx) && !h.suspended {
 		sleep = min(sleep, at.Sub(now))
 	}
 	if len(h.savedEnds) > 0 {

@@ -30,6 +30,7 @@ func (standalone) Spec() cronline.Spec[Job]                    { return cronline
 func (standalone) Joined(*cronline.Join)                       {}
 func (standalone) Enter() bool                                 { return true }
 func (standalone) Leave(bool)                                  {}
+func (standalone) CheckNode(time.Time) bool                    { return true }
 func (standalone) AttemptFailed()                              {}
 func (standalone) Announce([]cronline.AnnouncedRun, bool)      {}
 func (standalone) DelayForEarlierRuns(time.Time) time.Duration { return 0 }
@@ -43,7 +44,7 @@ func (s standalone) Lifetime() context.Context                 { return s.lifeti
 func (h *holder) followLine(now time.Time) {
 	spec := h.line.Spec()
 	before := h.plan
-	h.plan = h.planFor(spec)
+	h.plan, h.suspended = h.planFor(spec), spec.Suspended
 
 	if h.Origin != spec.Origin {
 		h.Origin = spec.Origin

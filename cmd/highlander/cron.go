@@ -118,7 +118,7 @@ func addCronFlags(cmd *cobra.Command) *cronFlags {
 	f.add(set)
 
 	f.alarm.add(set, "a run has failed after its retries, timed out or was interrupted")
-	f.checks.addOnlyIf(set, "the holder repeats it after a failed run, or with --schedule before each run, and hands over if it fails")
+	f.checks.addOnlyIf(set, "the holder repeats it before each run, and hands over if it fails")
 	f.placement.add(set)
 	set.Lookup("spread").Usage += "; only with --schedule, or for a crontab without --id"
 	set.StringVar(&f.http, "http", "", httpUsage)

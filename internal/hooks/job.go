@@ -46,6 +46,9 @@ type Control struct {
 	// not overlap, nor outlast the Job.
 	CheckEligibility func(context.Context) error
 
+	// EligibilityInterval is the time between two checks of an ineligible node. It is zero if there is no check.
+	EligibilityInterval time.Duration
+
 	// ReportRun shows the result of a run in the status of the id. Call it once the result is saved.
 	ReportRun func(RunEnd)
 

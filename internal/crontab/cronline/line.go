@@ -44,6 +44,11 @@ type Line[J any] interface {
 	Enter() bool
 	Leave(idle bool)
 
+	// CheckNode reports whether the crontab's eligibility check (--only-if) lets an attempt start,
+	// which has been due since the given time. It blocks during a check. After it has returned
+	// false, [Spec.Suspended] is set until the check passes again.
+	CheckNode(due time.Time) bool
+
 	// AttemptFailed tells the crontab that an attempt on this node has not succeeded, so that the
 	// crontab can repeat the node's eligibility check (--only-if). It does not block.
 	AttemptFailed()
@@ -64,6 +69,10 @@ type Spec[J any] struct {
 	Origin Origin
 	Join   *Join // where a newly added job of a named crontab starts; nil after Line.Joined
 	Paused bool  // the whole crontab is paused
+
+	// Suspended says that the node fails the crontab's eligibility check. The job leaves its ticks and
+	// retries due, but still answers requests.
+	Suspended bool
 }
 
 // Origin identifies the crontab line that a job comes from. It is saved in the job's state, so that

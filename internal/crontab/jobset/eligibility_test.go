@@ -3,36 +3,60 @@ package jobset
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"highlander"
+	"highlander/cron"
+	"highlander/internal/base/retry"
+	"highlander/internal/hooks"
 )
 
-func TestSetMovesAfterAFailureOnlyIfItsNodeIsIneligible(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		var unmounted atomic.Bool
-		onlyIf := highlander.WithEligibility(highlander.Eligibility{Check: func(context.Context) error {
-			if unmounted.Load() {
-				return errors.New("no mount")
-			}
-			return nil
-		}})
-		job, other := broken("x"), hourly("y", 10*time.Second)
-		job.Retries = 1
-		w.serveSet("a", Config{Name: "shop", Options: []highlander.Option{onlyIf}}, job, other)
-		w.serve("b", job, other)
-		w.until("1h10m")
-		unmounted.Store(true)
-		must(t, w.client.Trigger(t.Context(), "shop/y"))
-		must(t, w.client.Trigger(t.Context(), "shop/x"))
-		w.until("1h20m")
+// host is the state that the eligibility check of a node looks at.
+type host struct {
+	isBroken  atomic.Bool
+	checks    atomic.Int64
+	failsEach int64 // if it is not zero, every so many checks fail
+	takes     time.Duration
+}
 
-		w.expectStarts("x@01:00/a x@01:00/a x@01:10/a x@01:10/b y@01:00/a y@01:10/a")
-		if counts := w.status("shop/y").Counts; counts.Succeeded != 2 {
-			t.Errorf("the other run has not drained: %+v", counts)
+func (h *host) config() Config {
+	check := func(ctx context.Context) error {
+		retry.Sleep(ctx, h.takes)
+		if n := h.checks.Add(1); h.isBroken.Load() || h.failsEach > 0 && n%h.failsEach == 0 {
+			return errors.New("no mount")
 		}
+		return nil
+	}
+	return Config{Name: "shop", Options: []highlander.Option{highlander.WithEligibility(highlander.Eligibility{Check: check})}}
+}
+
+func scheduled(schedule string, job Job) Job {
+	job.Schedule = schedule
+	return job
+}
+
+func (w *world) failedChecks() (failed []hooks.FailedCheck) {
+	report, err := w.operator.Inspect(w.t.Context())
+	must(w.t, err)
+	for _, m := range report.Members {
+		failed = append(failed, hooks.FailedChecksIn(m.Hint)...)
+	}
+	return failed
+}
+
+func TestNoRunStartsWhileTheCheckFails(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var a host
+		w.serveSet("a", a.config(), hourly("x", 0), hourly("y", 0))
+		w.serve("b", hourly("x", 0), hourly("y", 0))
+		w.until("1h59m59s")
+		a.isBroken.Store(true)
+		w.until("2h0m2s")
+		w.expectStarts("x@01:00/a x@02:00/b y@01:00/a y@02:00/b")
 
 		report, err := w.operator.Inspect(t.Context())
 		must(t, err)
@@ -41,5 +65,151 @@ func TestSetMovesAfterAFailureOnlyIfItsNodeIsIneligible(t *testing.T) {
 				t.Errorf("the history of %s is %+v", id.ID, id.History)
 			}
 		}
+	})
+}
+
+func TestFailedCheckCutsNoRun(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var a host
+		jobs := []Job{hourly("long", 50*time.Minute), scheduled("10,20,30 * * * *", hourly("short", 0)), scheduled("15 1 * * *", hourly("paused", 0))}
+		w.until("50m")
+		w.serveSet("a", a.config(), jobs...)
+		w.serve("b", jobs...)
+		w.until("1h5m")
+		a.isBroken.Store(true)
+		w.until("1h12m")
+		must(t, w.client.Pause(t.Context(), "shop/paused"))
+		w.until("1h49m")
+		w.expectStarts("long@01:00/a")
+		if failed := w.failedChecks(); len(failed) != 1 || failed[0] != (hooks.FailedCheck{ID: "shop", Error: "no mount"}) {
+			t.Errorf("the holder has published %v", failed)
+		}
+
+		w.until("1h50m2s")
+		w.expectStarts("long@01:00/a short@01:30/b")
+		if long, short := w.status("shop/long").Counts, w.status("shop/short").Counts; long != (cron.Counts{Succeeded: 1}) || short != (cron.Counts{Succeeded: 1, Missed: 2}) {
+			t.Errorf("the counts are %+v and %+v", long, short)
+		}
+	})
+}
+
+func TestRunThatMakesTheCheckFailMovesNothing(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var a host
+		heavy := hourly("heavy", 0)
+		heavy.Run = func(context.Context) error {
+			a.isBroken.Store(true)
+			defer a.isBroken.Store(false)
+			time.Sleep(20 * time.Minute)
+			return nil
+		}
+		jobs := []Job{heavy, scheduled("10 1 * * *", hourly("light", 0))}
+		w.serveSet("a", a.config(), jobs...)
+		w.serve("b", jobs...)
+		w.until("1h20m1s")
+		w.expectStarts("heavy@01:00/a light@01:10/a")
+		if failed := w.failedChecks(); len(failed) > 0 {
+			t.Errorf("the holder still publishes %v", failed)
+		}
+	})
+}
+
+func TestSetMovesAfterAFailureOnlyIfItsNodeIsIneligible(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var a host
+		job := hourly("x", 0)
+		job.Run = func(ctx context.Context) error {
+			a.isBroken.Store(cron.TickOf(ctx).Hour() == 2)
+			return errors.New("exit 1")
+		}
+		w.serveSet("a", a.config(), job)
+		w.serve("b", job)
+		for _, step := range [][2]string{{"1h1m", "a"}, {"2h1m", "b"}} {
+			w.until(step[0])
+			if holder, err := w.operator.Lookup(t.Context(), "shop"); !strings.HasPrefix(holder.Node, step[1]) {
+				t.Errorf("after %s the holder is %q: %v", step[0], holder.Node, err)
+			}
+		}
+	})
+}
+
+func TestRunsThatAreDueTogetherShareOneCheck(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a := host{takes: 3 * time.Second}
+		var jobs []Job
+		for i := range 200 {
+			jobs = append(jobs, hourly(fmt.Sprint("job", i), 0))
+		}
+		w.until("59m")
+		w.serveSet("a", a.config(), jobs...)
+		w.until("59m59s")
+		before := a.checks.Load()
+		w.until("1h0m4s")
+		if checks := a.checks.Load() - before; checks != 1 || len(w.starts) != len(jobs) {
+			t.Errorf("%d runs have started after %d checks", len(w.starts), checks)
+		}
+	})
+}
+
+func TestCheckThatIsSlowerThanTheScheduleLetsRunsStart(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a := host{takes: 4 * time.Second}
+		job := scheduled("@every 2s", hourly("x", 0))
+		w.serveSet("a", a.config(), job)
+		w.until("1m10s")
+		if counts := w.status("shop/x").Counts; counts.Succeeded < 10 {
+			t.Errorf("the counts are %+v", counts)
+		}
+	})
+}
+
+func TestGlitchOfTheCheckCostsNoTick(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a := host{failsEach: 4}
+		w.serveSet("a", a.config(), scheduled("@every 2s", hourly("x", 0)))
+		w.until("43s")
+		if counts := w.status("shop/x").Counts; counts != (cron.Counts{Succeeded: 21}) {
+			t.Errorf("the counts are %+v", counts)
+		}
+	})
+}
+
+func TestRebootProgramThatMakesTheCheckFailIsNotRestartedForEver(t *testing.T) {
+	for nodes, want := range map[string]int{"a": 1, "ab": 3} {
+		t.Run(nodes, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				for _, node := range strings.Split(nodes, "") {
+					var h host
+					daemon := scheduled("@reboot", hourly("daemon", 0))
+					daemon.Drain, daemon.Run = -1, func(ctx context.Context) error {
+						h.isBroken.Store(true)
+						defer h.isBroken.Store(false)
+						<-ctx.Done()
+						return nil
+					}
+					w.serveSet(node, h.config(), daemon, scheduled("* * * * *", hourly("x", 0)))
+				}
+				w.until("30m")
+				if starts := strings.Count(strings.Join(w.starts, " "), "daemon"); starts != want {
+					t.Errorf("on the nodes %q, the program has started %d times, want %d", nodes, starts, want)
+				}
+			})
+		})
+	}
+}
+
+func TestRebootProgramLeavesABrokenHostEachTime(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var a, b host
+		jobs := []Job{scheduled("@reboot", hourly("daemon", 24*time.Hour)), scheduled("0,30 * * * *", hourly("x", 0))}
+		w.serveSet("a", a.config(), jobs...)
+		w.serveSet("b", b.config(), jobs...)
+		for i, broken := range []*host{&a, &b, &a} {
+			w.until(fmt.Sprintf("%dh50m", i))
+			a.isBroken.Store(broken == &a)
+			b.isBroken.Store(broken == &b)
+		}
+		w.until("3h1m")
+		w.expectStarts("daemon@00:00/a daemon@01:00/b daemon@02:00/a daemon@03:00/b x@00:30/a x@01:00/b x@01:30/b x@02:00/a x@02:30/a x@03:00/b")
 	})
 }

@@ -22,7 +22,8 @@ type group struct {
 	values  context.Context     // the parent of the jobs' contexts; it is never canceled
 	lines   map[string]*line    // by job id; a removed job's entry stays until some time after its scheduler was stopped
 	changed chan struct{}       // signaled when an added job has saved its cronline.Join, or a job can change its id
-	failed  chan struct{}       // signaled when an attempt of any job has not succeeded
+	failed  chan struct{}       // signaled when the nameHolder should repeat the eligibility check
+	check   *nodeCheck          // nil unless the crontab has a name, and its node has an eligibility check
 
 	queue  *queue      // the same as set.queue
 	paused atomic.Bool // the whole crontab is paused
@@ -133,7 +134,6 @@ func (g *group) end(cause error) {
 		for _, l := range g.lines {
 			g.queue.announce(l, nil)
 		}
-		g.queue.clearFailures()
 	}()
 	if !g.lease.isHeld() {
 		return
@@ -160,5 +160,17 @@ func (g *group) unpin() {
 	defer g.mu.Unlock()
 	if g.pinned--; g.pinned == 0 {
 		g.lease.Unpin()
+		if g.isCheckFailing() {
+			notify(g.failed)
+		}
 	}
 }
+
+// hasRun reports whether a job other than @reboot has a run in progress.
+func (g *group) hasRun() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.pinned > 0
+}
+
+func (g *group) isCheckFailing() bool { return g.check != nil && g.check.isFailing.Load() }

@@ -67,10 +67,13 @@ func (n nameService) Serve(ctx context.Context, control hooks.Control) error {
 		inspector:  inspector,
 		state:      control.State,
 		isLost:     control.IsLost,
-		checkNode:  control.CheckEligibility,
+		since:      lease.Since,
 		log:        n.set.Logger.With("id", lease.ID, "node", lease.Node),
 		successors: map[string]successor{},
 		closed:     map[string]bool{},
+	}
+	if h.checkInterval = control.EligibilityInterval; h.checkInterval > 0 {
+		defer h.startChecks(ctx, control.CheckEligibility)()
 	}
 	if err := h.hold(ctx); ctx.Err() == nil {
 		return err
@@ -94,10 +97,13 @@ type nameHolder struct {
 	inspector highlander.Inspector
 	state     hooks.Checkpointer
 	isLost    func(id string) bool
-	checkNode func(context.Context) error // the node's eligibility check
+	since     time.Time // when the name lease began
 	log       *slog.Logger
 	badDisk   diskErrors
 	messages  <-chan string
+
+	checkInterval time.Duration    // between two failing eligibility checks
+	recheckAt     <-chan time.Time // nil unless this holder has published a failed check
 
 	saved      joinedJobs           // the jobs that the crontab's checkpoint lists
 	savedPause bool                 // whether the crontab's checkpoint says that the crontab is paused
@@ -150,10 +156,10 @@ func (h *nameHolder) hold(ctx context.Context) error {
 		case message := <-h.messages:
 			err = h.handleMessage(ctx, message)
 		case <-h.failed:
-			if failedCheck = h.checkNode(ctx); failedCheck == nil {
-				h.queue.clearFailures()
-			}
+			failedCheck = h.recheck(ctx)
 			err = failedCheck
+		case <-h.recheckAt:
+			notify(h.failed)
 		case cause := <-h.badDisk:
 			err = h.leaveBadDisk(ctx, cause)
 		case <-time.After(time.Until(retireAt)):

@@ -168,7 +168,7 @@ func (l *line) Spec() cronline.Spec[cron.Job] {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	spec := l.spec
-	spec.Paused = l.group.paused.Load()
+	spec.Paused, spec.Suspended = l.group.paused.Load(), l.group.isCheckFailing()
 	return spec
 }
 
@@ -246,16 +246,15 @@ func (l *line) Unpin() {
 	l.stopIfIdle()
 }
 
+func (l *line) CheckNode(due time.Time) bool {
+	return l.group.check == nil || l.group.check.passesFor(due)
+}
+
 func (l *line) AttemptFailed() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	// countFailure reduces the number of runs that may start until the nameHolder has run the
-	// eligibility check. So skip it if that check may never come: a crontab without a name has no
-	// nameHolder, and if this job may start no more runs, its nameHolder may have returned already.
-	if l.group.set.Name != "" && !l.closed {
-		l.group.queue.countFailure()
+	if check := l.group.check; check != nil {
+		check.lastPass.Store(nil)
+		notify(l.group.failed)
 	}
-	notify(l.group.failed)
 }
 
 func (l *line) Changed() <-chan struct{}  { return l.changed }

@@ -38,7 +38,6 @@ type queue struct {
 	waiters       map[*line]*waiter
 	taken         int // how many slots (permissions to make an attempt) are in use
 	starting      int // how many of those attempts have not started their commands yet
-	failed        int // failed attempts that count towards maxRuns until the node passes its eligibility check
 }
 
 func newQueue(maxRuns int) *queue {

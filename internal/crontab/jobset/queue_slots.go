@@ -44,7 +44,7 @@ func (q *queue) takeSlot(l *line, tick time.Time) cronline.Slot {
 func (q *queue) freeSlots() int {
 	free := maxStarting - q.starting
 	if q.maxRuns > 0 {
-		return min(free, q.maxRuns-q.taken-q.failed)
+		return min(free, q.maxRuns-q.taken)
 	}
 	return free
 }
@@ -110,24 +110,6 @@ func (q *queue) wakeFirst() {
 	if first != nil && q.hasSlotFor(first) {
 		notify(first.line.changed)
 	}
-}
-
-// countFailure keeps a failed attempt counting towards maxRuns until the node has passed its
-// eligibility check. Otherwise all queued runs could fail one after another on a broken node, such
-// as a node that has lost a mount.
-func (q *queue) countFailure() {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.failed++
-}
-
-// clearFailures is called when the node has passed its eligibility check. Failed attempts then stop
-// counting towards maxRuns (see countFailure), so waiting runs can start.
-func (q *queue) clearFailures() {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.failed = 0
-	q.wakeFirst()
 }
 
 // slot implements [cronline.Slot]. queue.mu guards its fields.

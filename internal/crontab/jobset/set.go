@@ -35,8 +35,8 @@ type Config struct {
 	MaxRuns int
 
 	// Options configure the singleton that holds the crontab's name lease or, if the crontab has no
-	// name, the singleton of each job. In a named crontab, the eligibility check also runs after
-	// each failed attempt, and the crontab leaves this node if the check fails.
+	// name, the singleton of each job. The holder of a named crontab also runs the eligibility check
+	// before each attempt and after a failed one: see nodeCheck.
 	Options []highlander.Option
 
 	// Hint receives a summary of this node's copy of the crontab: see [Copy]. If Hint is nil, the
@@ -60,9 +60,9 @@ type Set struct {
 	fail     context.CancelCauseFunc // ends Serve with the error of a job
 	serving  sync.WaitGroup          // counts the running Serve calls of all jobs
 
-	// handedOverAt is when the crontab last left this node because of a disk error. Only the
-	// goroutine of the nameHolder uses it.
-	handedOverAt time.Time
+	// Only the goroutine of the nameHolder uses these fields.
+	handedOverAt      time.Time // when the crontab last left this node because of a disk error
+	hasStoppedReboots bool      // the crontab has left this node after a failed check, although it has @reboot jobs
 
 	updated chan struct{} // signaled when jobs has changed
 	mu      sync.Mutex

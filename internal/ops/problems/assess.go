@@ -74,12 +74,18 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 		}
 
 		own := moreUrgent(problemOf(*id, now), interruptionProblem(*id, report.Members, now))
+		own = moreUrgent(checks.holderProblem(*id), own)
+		if own.Kind == Overdue || own.Kind == LongQueued {
+			if checks.failsOnHolder(crontabs[cronline.OriginOf(id.Checkpoint).Crontab]) {
+				continue // the problem of the crontab says why
+			}
+		}
 		ofNodes := moreUrgent(a.copies.problemOf(*id), revisions.problemOf(*id, now))
 		if p := cluster.explain(*id, checks.explain(*id, moreUrgent(own, ofNodes))); p.Kind != "" {
 			p.Subject, p.Count, p.Severity = id.ID, 1, p.Kind.severity()
 			origin := cronline.OriginOf(id.Checkpoint)
 			p.Source, p.crontab = origin.Source, origin.Crontab
-			p.isFailedReload = p.Kind == Stuck && a.isCrontab(*id)
+			p.isFailedReload = p.Kind == Stuck && a.isCrontab(*id) && !checks.failsOnHolder(*id)
 			_, isInNamedCrontab := crontabs[p.crontab]
 			isVacant := p.Kind == NoHolder && id.State != highlander.IDRunning // a page may hide a frozen holder
 			isWanted := checks.has(id.ID) || isStillWanted(*id, report)

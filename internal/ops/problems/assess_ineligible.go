@@ -2,8 +2,10 @@ package problems
 
 import (
 	"fmt"
+	"slices"
 
 	"highlander"
+	"highlander/internal/crontab/jobset"
 	"highlander/internal/hooks"
 )
 
@@ -52,6 +54,20 @@ func WhyIneligible(members []highlander.Member, id string) string {
 		return checks[id].String()
 	}
 	return ""
+}
+
+// failsOnHolder reports whether the holder of an id fails the check. Only the holder of a crontab says so, while it
+// waits for its runs to end.
+func (c failedChecks) failsOnHolder(id highlander.IDStatus) bool {
+	return id.Holder.Node != "" && slices.Contains(c[id.ID].nodes, id.Holder.Node)
+}
+
+// holderProblem returns the problem of a crontab whose holder fails the check, or the zero value.
+func (c failedChecks) holderProblem(id highlander.IDStatus) Problem {
+	if !c.failsOnHolder(id) || !jobset.IsCrontab(id.Checkpoint) {
+		return Problem{}
+	}
+	return Problem{Kind: Stuck, Detail: fmt.Sprintf("on %s, which starts no runs, as %s", Host(id.Holder.Node), c[id.ID])}
 }
 
 // explain adds the failed checks to the problem of an id that lacks a holder or a standby, because they are why

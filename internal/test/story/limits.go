@@ -28,6 +28,7 @@ const (
 	// docs/reference/ticks.md
 	maxReruns       = 3
 	failedTickLimit = 3
+	checkValidity   = 10 * time.Second
 	reportWait      = 10 * time.Second // for a report on an open run, on a server or with a quorum
 
 	// docs/reference/embedded.md

@@ -63,18 +63,15 @@ func (c *crontabRule) checkLineCauses(line Line) {
 	}
 }
 
-// checkLineLeavesLostMount requires that, after one failed run, a process starts no other until its mount is back.
+// checkLineLeavesLostMount requires that no run starts on a host whose mount was lost before the run was due. A run
+// that has waited may rely on a check that is up to checkValidity old.
 func (c *crontabRule) checkLineLeavesLostMount(line Line) {
-	for _, failed := range filter(c.runs[line.ID], (*Run).isFailure) {
+	for _, r := range c.runs[line.ID] {
 		for _, u := range c.Unmounts {
-			if !line.NeedsMount || u.Host != failed.Process.Host || !u.contains(failed.To) {
-				continue
-			}
-			startsLater := func(r *Run) bool {
-				return r.CrontabVersion != 0 && r.Process == failed.Process && r.From > failed.To+noticeTime && r.From < u.To
-			}
-			if c.isCalm(crontabName, failed.Span) && slices.ContainsFunc(c.Runs, startsLater) {
-				c.failf(line.ID, failed.To, "it has failed on %v, which lacks its mount and keeps the crontab", failed.Process)
+			checkedAfter := max(r.Tick, r.From-checkValidity-noticeTime)
+			isChecked := u.From < checkedAfter && r.From < u.To && c.outageOf(r.Process, Span{u.From, r.From}) == nil
+			if line.NeedsMount && u.Host == r.Process.Host && isChecked {
+				c.failf(line.ID, r.From, "it starts on %v, which lacks its mount", r.Process)
 			}
 		}
 	}
@@ -86,6 +83,9 @@ func (c *crontabRule) checkLineTicks(line Line) {
 	for _, p := range filter(c.Processes, c.mayFindOldSession) {
 		available = available.without(Span{p.From, p.From + probeTime})
 	}
+	for _, u := range c.Unmounts {
+		available = available.without(c.heldBackBy(line, u))
+	}
 	for tick := line.tickAfter(available.deadline(0)); tick < c.Quiet.To; tick += line.Every {
 		due := Span{tick, c.turnOf(line, tick, available.deadline(tick), available)}
 		started := slices.ContainsFunc(c.runs[line.ID], func(r *Run) bool { return r.Tick == tick && r.From <= due.To })
@@ -95,6 +95,18 @@ func (c *crontabRule) checkLineTicks(line Line) {
 			c.failf(line.ID, tick, "the tick has not started by %s", clock(due.To))
 		}
 	}
+}
+
+// heldBackBy returns the time in which a holder that has lost its mount may start no run, but keeps the crontab for the
+// runs that it has.
+func (c *crontabRule) heldBackBy(line Line, u Unmounted) Span {
+	held := Span{u.From, u.From}
+	for _, r := range c.Runs {
+		if line.NeedsMount && r.CrontabVersion != 0 && r.Process.Host == u.Host && r.overlaps(u.Span) {
+			held.To = max(held.To, min(r.To, u.To+highlander.DefaultEligibilityInterval))
+		}
+	}
+	return held
 }
 
 // mayFindOldSession reports whether an earlier process has ended too soon after an outage to delete the

@@ -100,8 +100,8 @@ func TestCrontabLeavesAHostThatHasLostItsMount(t *testing.T) {
 		Events:   []Event{{After: 20 * second, Action: Unmount{"a", 3 * minute}}},
 		Quiet:    minute,
 	}, func(t *testing.T, j *Journal) {
-		if failed := len(filter(j.RunsOf("export"), (*Run).isFailure)); failed != 1 {
-			t.Errorf("%d runs have failed, want 1", failed)
+		if failed := len(filter(j.RunsOf("export"), (*Run).isFailure)); failed > 0 {
+			t.Errorf("%d runs have failed", failed)
 		}
 	})
 }
