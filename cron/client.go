@@ -160,7 +160,9 @@ func (c *Client) deliver(ctx context.Context, id string, r request, refusal erro
 		if err != nil {
 			return false
 		}
-		answer, found = s.replyTo(r)
+		if answer, found = s.replyTo(r); found {
+			cronline.NoteTriggered(ctx, answer.Tick.time())
+		}
 		staysFailing = staysFailing && s.status().IsFailing()
 		return found
 	})

@@ -46,6 +46,9 @@ func parseRequest(message string) (request, bool) {
 type reply struct {
 	Key     string `json:"k"`
 	Refused bool   `json:"r,omitempty"`
+
+	// Tick identifies the run that a trigger has added. Holders up to 0.9 neither set nor keep it.
+	Tick unixMilli `json:"t,omitempty"`
 }
 
 // maxReplies is how many replies the state keeps. If that many newer requests are answered before a
@@ -69,9 +72,10 @@ func (m *stateMachine) handleRequest(now time.Time, r request) (applied bool) {
 		return false
 	}
 
+	answer := reply{Key: r.key}
 	switch r.action {
 	case actionTrigger:
-		applied = m.trigger(now)
+		applied, answer.Tick = m.trigger(now), milliOf(now)
 	case actionPause:
 		if !m.Paused || m.ByCrontab {
 			m.PausedAt = milliOf(now)
@@ -94,7 +98,8 @@ func (m *stateMachine) handleRequest(now time.Time, r request) (applied bool) {
 		return false
 	}
 	m.log.Info("job got a request", "action", r.action, "applied", applied)
-	m.Replies = slices.Insert(m.Replies[:min(len(m.Replies), maxReplies-1)], 0, reply{Key: r.key, Refused: !applied})
+	answer.Refused = !applied
+	m.Replies = slices.Insert(m.Replies[:min(len(m.Replies), maxReplies-1)], 0, answer)
 	m.changed = true
 	return applied
 }

@@ -306,6 +306,10 @@ func (s *state) shrink() bool {
 		s.Output = runOutput{}
 	case len(s.Results) > 0:
 		s.Results = s.Results[:len(s.Results)-1]
+	case slices.ContainsFunc(s.Replies, func(r reply) bool { return r.Tick != 0 }): // its client can do without
+		for i := range s.Replies {
+			s.Replies[i].Tick = 0
+		}
 	case s.Origin.Source.Command != "": // safe to drop: holder.followLine copies it from the crontab again
 		s.Origin.Source.Command = ""
 	case s.Origin.Parts != "": // until it is copied again, the coarser Origin.Words matches edited lines

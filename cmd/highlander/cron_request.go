@@ -10,6 +10,7 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
+	"highlander/cmd/highlander/internal/cli/runwait"
 	"highlander/cmd/highlander/internal/cli/target"
 	"highlander/cron"
 	"highlander/internal/crontab/cronline"
@@ -30,9 +31,13 @@ func newCronRequestCommands() (commands []*cobra.Command) {
 	for _, request := range []cronRequest{{
 		name:  "trigger",
 		short: "Run a job now",
-		long: `Trigger starts a run on the job's holder, even if the job is paused. It does not
-wait for the run to end. It fails if a run is in progress and runs may not overlap.
-If the holder is at its --max-runs, the run is queued.`,
+		long: `Trigger starts a run on the job's holder, even if the job is paused. It fails
+if a run is in progress and runs may not overlap. If the holder is at its
+--max-runs, the run is queued.
+
+With --wait, it follows that run through its queue and its retries, prints the
+outcome, and exits with 0 only after a success. Ctrl-C ends only the wait. It gives
+up after 2 minutes without an answer, or 30 seconds without a holder.`,
 		send: (*cron.Client).Trigger,
 		done: "was triggered",
 	}, {
@@ -94,28 +99,26 @@ func (r cronRequest) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     r.name + " ID [flags]",
 		Short:   r.short,
-		Long:    r.long + "\n\nThe command returns when the holder has saved the change, and times out after " + cronRequestTimeout.String() + ".",
+		Long:    r.long + "\n\nThe holder has to save the change within " + cronRequestTimeout.String() + ".",
 		Example: "  highlander cron " + r.name + " shop/backup",
 		Args:    cobra.ExactArgs(1),
 	}
 	addClusterFlag(cmd)
+	var waits bool
+	if r.name == "trigger" {
+		cmd.Flags().BoolVar(&waits, "wait", false, "wait for the end of the run, and print its outcome")
+	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		id := args[0]
 		return withCluster(cmd, func(ctx context.Context, c *target.Cluster) error {
-			ctx, cancel := context.WithTimeoutCause(ctx, cronRequestTimeout, fmt.Errorf("gave up after %v", cronRequestTimeout))
-			defer cancel()
-			err := r.send(&cron.Client{Inspect: c.Inspect, Send: c.Send}, ctx, id)
-			switch {
-			case errors.Is(err, cronline.ErrWholeCrontab):
-				return fmt.Errorf(`%.80q is a crontab, and %s takes one job, as NAME/ID; "highlander cron list" shows the jobs`, id, r.name)
-			case errors.Is(err, highlander.ErrUnknownID), errors.Is(err, cron.ErrNotJob):
-				return noSuchJob(id)
-			case errors.Is(err, cron.ErrNotAhead):
-				return fmt.Errorf(`%.80q has no failure to acknowledge; to end a run that hangs, use "highlander cron stop"`, id)
-			case err != nil:
+			if waits {
+				trigger := func(ctx context.Context) error { return r.deliver(ctx, c, id) }
+				return runwait.Trigger(ctx, id, trigger, c.Inspect, cmd.OutOrStdout(), cmd.ErrOrStderr())
+			}
+			if err := r.deliver(ctx, c, id); err != nil {
 				return err
 			}
-			_, err = fmt.Fprintln(cmd.OutOrStdout(), cli.OneLine(id), r.done)
+			_, err := fmt.Fprintln(cmd.OutOrStdout(), cli.OneLine(id), r.done)
 			if err == nil && r.ifForgotten != "" && c.ForgetsAtRestart(ctx) {
 				_, err = fmt.Fprintln(cmd.ErrOrStderr(), "highlander:", r.ifForgotten)
 			}
@@ -123,4 +126,20 @@ func (r cronRequest) command() *cobra.Command {
 		})
 	}
 	return cmd
+}
+
+// deliver sends the request to the holder of id, and waits until the holder has saved its effect.
+func (r cronRequest) deliver(ctx context.Context, c *target.Cluster, id string) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, cronRequestTimeout, fmt.Errorf("gave up after %v", cronRequestTimeout))
+	defer cancel()
+	err := r.send(&cron.Client{Inspect: c.Inspect, Send: c.Send}, ctx, id)
+	switch {
+	case errors.Is(err, cronline.ErrWholeCrontab):
+		return fmt.Errorf(`%.80q is a crontab, and %s takes one job, as NAME/ID; "highlander cron list" shows the jobs`, id, r.name)
+	case errors.Is(err, highlander.ErrUnknownID), errors.Is(err, cron.ErrNotJob):
+		return noSuchJob(id)
+	case errors.Is(err, cron.ErrNotAhead):
+		return fmt.Errorf(`%.80q has no failure to acknowledge; to end a run that hangs, use "highlander cron stop"`, id)
+	}
+	return err
 }

@@ -57,13 +57,20 @@ func (h *nameHolder) retire(ctx context.Context) time.Duration {
 
 	maps.DeleteFunc(remaining, func(id string, last removedJob) bool {
 		_, awaitsSuccessor := h.successors[id]
-		return !held[id] && !awaitsSuccessor && h.forget(ctx, id, last)
+		return !held[id] && !awaitsSuccessor && !last.mayBeAwaited() && h.forget(ctx, id, last)
 	})
 	maps.DeleteFunc(h.closed, func(id string, _ bool) bool { _, ok := remaining[id]; return !ok })
 	if len(remaining) > 0 {
 		return h.pauses.Next()
 	}
 	return reviewInterval
+}
+
+// mayBeAwaited reports whether "highlander cron trigger --wait" may not have read the result of the job's last run yet.
+func (r removedJob) mayBeAwaited() bool {
+	const readTime = 5 * time.Second
+	run, _ := r.status.LastRun()
+	return run.Manual && time.Since(run.Started.Add(run.Duration)).Abs() < readTime
 }
 
 // forget deletes the records of one removed job from the cluster, and reports whether they are

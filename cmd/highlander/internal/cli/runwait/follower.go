@@ -1,0 +1,159 @@
+package runwait
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"highlander"
+	"highlander/cron"
+	"highlander/internal/crontab/cronline"
+	"highlander/internal/ops/problems"
+)
+
+const (
+	maxOutage  = 2 * time.Minute  // outlasts the fail-over of a hosted database
+	maxVacancy = 30 * time.Second // outlasts the restart of a lone node
+
+	// maxOutputWait is how long the output of a failed run may be stored after its result.
+	maxOutputWait = 3 * time.Second
+)
+
+// follower tracks one triggered run through successive cluster reports. It does no I/O and reads no clock.
+type follower struct {
+	id      string
+	key     cronline.Key  // stays the same if an edit of the crontab changes the id
+	earlier []cron.Result // the job's runs before the trigger
+	tick    time.Time     // identifies the run; zero until it is known
+
+	run      cron.Result // as last seen
+	progress string      // what the wait is for
+
+	// When the last report with each of these properties was seen.
+	answeredAt, heldAt, openAt time.Time
+}
+
+func newFollower(id string, before highlander.Report) *follower {
+	f := &follower{id: id, key: cronline.KeyOf(id, nil)}
+	for _, job := range before.IDs {
+		if job.ID == id || cronline.OriginOf(job.Checkpoint).Becomes(id) {
+			open, ended := runsOf(job)
+			f.key, f.earlier = cronline.KeyOf(job.ID, job.Checkpoint), slices.Concat(f.earlier, open, ended)
+		}
+	}
+	return f
+}
+
+func runsOf(job highlander.IDStatus) (open, ended []cron.Result) {
+	status, _ := cron.DecodeStatus(job.Checkpoint) // after an error, the status has no runs
+	if status.Running != nil {
+		open = append(status.Earlier, *status.Running)
+	}
+	return open, status.Results
+}
+
+// observe processes the result of Inspect, and reports whether f.run has its final result. An error means that the
+// result cannot be learned.
+func (f *follower) observe(now time.Time, report highlander.Report, err error) (isDone bool, _ error) {
+	if f.answeredAt.IsZero() {
+		f.answeredAt, f.heldAt, f.openAt = now, now, now
+	}
+	if err == nil {
+		if isDone, err = f.find(now, report); isDone || report.Pause.Cause == "" {
+			f.answeredAt = now
+			return isDone, err
+		}
+		err = errors.New(report.Pause.Cause)
+	}
+
+	f.progress, f.heldAt = "the cluster does not answer", now
+	if now.Sub(f.answeredAt) >= maxOutage {
+		return false, fmt.Errorf("gave up after %v, and the run may go on: %w", maxOutage, err)
+	}
+	return false, nil
+}
+
+// find looks for the run under the job's id, and under any other id of its crontab line.
+func (f *follower) find(now time.Time, report highlander.Report) (isDone bool, _ error) {
+	var pending *highlander.IDStatus
+	isListed := false
+	for _, job := range report.IDs {
+		if job.ID != f.id && cronline.KeyOf(job.ID, job.Checkpoint) != f.key {
+			continue
+		}
+		isListed = true
+		open, ended := runsOf(job)
+		if err := f.identify(slices.Concat(open, ended)); err != nil {
+			return false, err
+		}
+		if i := slices.IndexFunc(ended, f.isOwn); i >= 0 {
+			return f.noteResult(now, ended[i], job.Failure), nil
+		}
+		if i := slices.IndexFunc(open, f.isOwn); i >= 0 {
+			f.run, pending = open[i], &job
+		}
+	}
+
+	switch {
+	case pending != nil:
+		return false, f.noteProgress(now, pending.Holder.Node != "")
+	case isListed:
+		return false, errors.New("the job's history no longer has the run, so its outcome is unknown")
+	}
+	return false, fmt.Errorf("the job was removed before a result was seen; the run was %s", f.state())
+}
+
+func (f *follower) isOwn(r cron.Result) bool {
+	return r.Manual && r.Tick.Equal(f.tick) && r.Outcome != cron.Skipped
+}
+
+// identify sets f.tick if the holder has not told it, as a holder up to 0.9 does not. The run is then the only new
+// triggered run.
+func (f *follower) identify(runs []cron.Result) error {
+	runs = slices.DeleteFunc(runs, func(r cron.Result) bool {
+		isSame := func(other cron.Result) bool { return other.Tick.Equal(r.Tick) }
+		return !r.Manual || r.Outcome == cron.Skipped || slices.ContainsFunc(f.earlier, isSame)
+	})
+	switch {
+	case !f.tick.IsZero() || len(runs) == 0:
+	case len(runs) > 1:
+		return errors.New("the run was started, but so was another, and a holder of release 0.9 or earlier cannot tell them apart")
+	default:
+		f.tick = runs[0].Tick
+	}
+	return nil
+}
+
+// noteResult records the result of the run, and reports whether it is complete. The output of a failure is stored
+// separately, as the id's last failure.
+func (f *follower) noteResult(now time.Time, run cron.Result, failure *highlander.Failure) bool {
+	f.run, f.progress = run, "it has ended"
+	if failure != nil && failure.Tick.Equal(run.Tick) {
+		f.run.Output = failure.Output
+		return true
+	}
+	return !run.Outcome.IsFailure() || cronline.MeansStopped(run.Error) || now.Sub(f.openAt) >= maxOutputWait
+}
+
+func (f *follower) noteProgress(now time.Time, isHeld bool) error {
+	f.openAt, f.progress = now, "the job has no holder"
+	if isHeld {
+		f.heldAt, f.progress = now, f.state()
+	}
+	if now.Sub(f.heldAt) >= maxVacancy {
+		return fmt.Errorf("its node is gone, and no other has taken over; the run was %s", f.state())
+	}
+	return nil
+}
+
+// state describes the run as it was last seen.
+func (f *follower) state() string {
+	switch {
+	case f.run.Attempts == 0:
+		return "queued"
+	case f.run.Outcome != "":
+		return fmt.Sprintf("to be tried again after attempt %d", f.run.Attempts)
+	}
+	return "running on " + problems.Host(f.run.Node)
+}

@@ -1,0 +1,21 @@
+package cronline
+
+import (
+	"context"
+	"time"
+)
+
+type triggeredKey struct{}
+
+// WithTriggered returns a context in which cron.Client.Trigger stores the tick of the run that it has added.
+// The tick is zero if the job's holder is of release 0.9 or earlier.
+func WithTriggered(ctx context.Context, tick *time.Time) context.Context {
+	return context.WithValue(ctx, triggeredKey{}, tick)
+}
+
+// NoteTriggered stores tick for the caller of [WithTriggered], if there is one.
+func NoteTriggered(ctx context.Context, tick time.Time) {
+	if target, ok := ctx.Value(triggeredKey{}).(*time.Time); ok {
+		*target = tick
+	}
+}
