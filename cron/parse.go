@@ -206,11 +206,30 @@ func (f field) parseItem(item string) (values []int, err error) {
 			}
 		}
 	}
+	if low > high {
+		return nil, errors.New("a range must not run backwards; write " + f.splitRange(low, high, step))
+	}
 
 	for value := low; value <= high; value += step {
 		values = append(values, value)
 	}
 	return values, nil
+}
+
+// splitRange returns a list that has the values of a range which wraps around, such as 22-6/2.
+func (f field) splitRange(low, high, step int) string {
+	if step == 1 {
+		return fmt.Sprintf("%d-%d,%d-%d", low, f.high, f.low, high)
+	}
+	period := f.high - f.low + 1
+	if f.name == weekdayField.name { // Sunday is both 0 and 7
+		period = 7
+	}
+	list := fmt.Sprintf("%d-%d/%d", low, f.high, step)
+	if next := f.low + (step-(f.low+period-low)%step)%step; next <= high {
+		list += fmt.Sprintf(",%d-%d/%d", next, high, step)
+	}
+	return list
 }
 
 func (f field) parseRange(text string) (low, high int, err error) {
@@ -227,9 +246,6 @@ func (f field) parseRange(text string) (low, high int, err error) {
 
 	if f.name == weekdayField.name && high == 0 && low > 0 { // Sunday at the end of a range, as in Mon-Sun, is day 7
 		high = 7
-	}
-	if low > high {
-		return 0, 0, fmt.Errorf("a range must not run backwards; write %d-%d,%d-%d", low, f.high, f.low, high)
 	}
 	return low, high, nil
 }

@@ -185,7 +185,7 @@ func TestCronRefusesBadInputInOneLine(t *testing.T) {
 		return append(append([]string{"--id", "a", "--schedule", "@daily"}, args...), "--", "true")
 	}
 	for want, args := range map[string][]string{
-		`--schedule "0 24 * * *": hour "24"`: job("--schedule", "0 24 * * *"),
+		`--schedule "0 24 * * *": hour "24"`: {"--id", "a", "--schedule", "0 24 * * *", "--", "true"},
 		"are the quotes":                     {"--id", "a", "--schedule", "30", "2", "x"},
 		`--zone: unknown time zone "CEST"`:   job("--zone", "CEST"),
 		"--drain -1s":                        job("--drain", "-1s"),

@@ -47,6 +47,7 @@ func execute(args []string, stdout, stderr io.Writer) int {
 	root.SetErr(stderr)
 	isUsage := true // until flags and arguments have been checked
 	root.PersistentPreRun = func(*cobra.Command, []string) { isUsage = false }
+	warnOfRepeats(root, stderr)
 	cmd, err := root.ExecuteC()
 	if err == nil {
 		return 0
@@ -116,7 +117,7 @@ func untilSignal(ctx context.Context, f func(context.Context) error) error {
 	defer stop()
 	context.AfterFunc(ctx, stop)
 	err := f(ctx)
-	if err != nil && ctx.Err() != nil {
+	if err != nil && ctx.Err() != nil && !errors.As(err, new(*cli.ExitError)) {
 		return context.Cause(ctx)
 	}
 	return err

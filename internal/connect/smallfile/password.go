@@ -33,8 +33,13 @@ func Password(path string) (string, error) {
 // but more likely explains why the server will refuse it.
 func CheckPassword(path string, log *slog.Logger) error {
 	password, err := Password(path)
-	if clusterurl.Trim(password) != password || strings.ContainsAny(password, "\r\n") {
+	if IsOddPassword(password) {
 		log.Warn("the password file has quotes, surrounding white space or several lines; they count as part of the password", "file", path)
 	}
 	return err
+}
+
+// IsOddPassword reports whether a password has quotes, surrounding white space or several lines.
+func IsOddPassword(password string) bool {
+	return clusterurl.Trim(password) != password || strings.ContainsAny(password, "\r\n")
 }

@@ -14,14 +14,14 @@ import (
 )
 
 var (
-	clients = []string{"systemctl", "docker", "docker-compose", "podman", "podman-compose"}
+	clients = []string{"systemctl", "docker", "docker-compose", "podman", "podman-compose", "pm2"}
 
 	// startVerbs are the subcommands with which the clients start work. With another subcommand,
 	// such as "docker events", the client itself is the work.
 	startVerbs = []string{"start", "restart", "run", "exec", "up"}
 
 	// wrappers are programs and shell words that execute their arguments.
-	wrappers = []string{"sudo", "env", "exec", "nice", "nohup", "ionice", "chronic", "timeout", "flock", "if", "then", "else", "do", "{"}
+	wrappers = []string{"sudo", "env", "exec", "nice", "nohup", "ionice", "chronic", "timeout", "flock", "npx", "if", "then", "else", "do", "{"}
 
 	// optionWithValue matches the usual options of the wrappers whose value is the next argument.
 	optionWithValue = regexp.MustCompile(`^-[a-zA-Z]*[ugCD]$|^--(?:user|group|chdir|unset)$`)
@@ -34,6 +34,9 @@ var (
 // WarnOfWorker warns if the command of a worker starts a unit or a container.
 func WarnOfWorker(log *slog.Logger, args []string) {
 	if client, verbAndArgs := find(args); verbAndArgs != nil {
+		if client == "pm2" { // even with --no-daemon, it hands the program to a PM2 that is already running
+			log = log.With("hint", "use pm2-runtime instead")
+		}
 		log.Warn("the command starts a unit or container that can outlive the lease and run twice; "+
 			"run highlander inside the unit or container", "program", client)
 	}

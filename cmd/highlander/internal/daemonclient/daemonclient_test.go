@@ -18,7 +18,10 @@ func TestCommandThatStartsAUnitOrContainerGetsAWarning(t *testing.T) {
 		"env -C /srv/app TAG=1 docker-compose up":     "docker-compose",
 		"/usr/bin/sudo -n -iu app -- podman run app":  "podman",
 		"sudo --user app env A=b podman-compose up":   "podman-compose",
+		"pm2 start app.js --no-daemon":                "pm2",
+		"npx pm2 start app.js":                        "pm2",
 
+		"pm2-runtime start app.js":             "",
 		"docker events --filter event=start":   "",
 		"docker compose logs --follow":         "",
 		"podman system service":                "",
@@ -78,5 +81,13 @@ func TestJobThatRunsInAContainerGetsAWarningUnlessItHasARemedy(t *testing.T) {
 		if got := OutlivesStop([]string{"/bin/sh", "-c", line}); got != want {
 			t.Errorf("%s: got %v, want %v", line, got, want)
 		}
+	}
+}
+
+func TestWarningAboutPM2NamesItsRuntime(t *testing.T) {
+	var log strings.Builder
+	WarnOfWorker(slog.New(slog.NewTextHandler(&log, nil)), []string{"pm2", "start", "app.js"})
+	if !strings.Contains(log.String(), "pm2-runtime") {
+		t.Errorf("the warning is %q", log.String())
 	}
 }

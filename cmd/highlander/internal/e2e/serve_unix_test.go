@@ -43,7 +43,7 @@ func TestWorkerThatExitsWithZeroAtOnceIsACrashLoopWithItsOutput(t *testing.T) {
 	worker.stderr.has("pause=")
 	worker.stderr.has("--on-failure has run")
 
-	const reason = "the command exited with code 0 within 10s of its start\n"
+	const reason = "the command exited with code 0 within 10s of its start; it must stay in the foreground\n"
 	status := d.awaitStatus("a", 1, "hello: crash loop", reason+"  | cannot reach postgres://app:")
 	sent, err := os.ReadFile(message)
 	must(t, err)

@@ -61,7 +61,7 @@ func (s *commandService) Serve(ctx context.Context) error {
 	refused := s.refuseRerunOnConsumedInput(exit, err, cause)
 	err = s.result(exit, failure, err, cause)
 	if err == nil && cause == nil && exitedAtOnce {
-		err = fmt.Errorf("the command exited with code 0 within %v of its start", s.minRunTime)
+		err = fmt.Errorf("the command exited with code 0 within %v of its start; it must stay in the foreground", s.minRunTime)
 	}
 	if err == nil {
 		return nil

@@ -2,9 +2,14 @@ package target
 
 import (
 	"fmt"
+	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
+
+	"highlander/internal/connect/servererr"
+	"highlander/internal/connect/smallfile"
 )
 
 // unitSettingsDir has the environment files of the packaged systemd units.
@@ -28,4 +33,16 @@ func namingHint(dir string) string {
 		}
 	}
 	return hint
+}
+
+// passwordHint returns an addition to the error of a server, if the URL's password file may explain it. A node logs
+// that as a warning, but the other commands have no log.
+func passwordHint(clusterURL string, err error) string {
+	_, query, _ := strings.Cut(clusterURL, "?")
+	params, _ := url.ParseQuery(query) // it skips what it cannot parse
+	password, _ := smallfile.Password(params.Get("password-file"))
+	if !smallfile.IsOddPassword(password) || servererr.CauseOf(err) != "" {
+		return ""
+	}
+	return "; the password file has quotes, several lines, or a space at its start or end, and all of that counts as the password"
 }

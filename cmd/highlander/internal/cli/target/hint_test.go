@@ -3,11 +3,13 @@ package target
 import (
 	"context"
 	"errors"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"highlander/internal/connect/servererr"
 	"highlander/internal/test/suite"
 )
 
@@ -32,6 +34,26 @@ func TestOnlyAUserWhoNamedNoClusterGetsTheHint(t *testing.T) {
 	for url, want := range map[string]bool{"": true, "gossip://127.0.0.1:0": false} {
 		if _, err := query(t.Context(), &Cluster{url: url}, queryTimeout, refuse); strings.Contains(err.Error(), "--cluster") != want {
 			t.Errorf("%q: the error is %v", url, err)
+		}
+	}
+}
+
+func TestErrorMentionsASpaceInThePasswordFile(t *testing.T) {
+	refused := errors.New("WRONGPASS")
+	for _, c := range []struct {
+		password string
+		err      error
+		want     bool
+	}{
+		{"s3cret \n", refused, true},
+		{"s3 cret\n", refused, false},
+		{"s3cret \n", servererr.Mark(refused, servererr.Full), false},
+	} {
+		file := filepath.Join(t.TempDir(), "password")
+		suite.Must(t, os.WriteFile(file, []byte(c.password), 0o600))
+		hint := passwordHint("redis://db?password-file="+url.QueryEscape(file), c.err)
+		if strings.Contains(hint, "space") != c.want || strings.Contains(hint, "cret") {
+			t.Errorf("for %q and %v, the hint is %q", c.password, c.err, hint)
 		}
 	}
 }

@@ -58,7 +58,7 @@ func query[T any](ctx context.Context, c *Cluster, timeout time.Duration, ask fu
 	case err == nil:
 		return answer, nil
 	case c.server != nil:
-		return answer, fmt.Errorf("%s: %w", withoutSecrets(c.url), plainError{err})
+		return answer, fmt.Errorf("%s: %w%s", withoutSecrets(c.url), plainError{err}, passwordHint(c.url, err))
 	case errors.As(err, new(interface{ Answered() })):
 		err = fmt.Errorf("%s: %w", c.places(), plainError{err})
 	default:

@@ -78,7 +78,7 @@ type streamTail struct {
 	blockEnd  []byte // the latest line with text of the current stack trace, except its first line
 	line      []byte // the current line, which has no newline yet
 
-	isInBlock bool // the last complete line is indented or begins with "#"
+	isInBlock bool // isBlockLine is true of the last complete line
 }
 
 // Write implements [io.Writer]. It never fails.
@@ -110,15 +110,20 @@ func (t *streamTail) endLine() {
 	t.line = t.line[:0]
 }
 
-// isBlockLine reports whether a line is indented or begins with "#", ignoring colour codes at its
-// start. It returns false for a blank line, which therefore ends a block. That keeps the cause of a
+// isBlockLine reports whether a line is indented, begins with "#" or is a Ruby frame, ignoring colour
+// codes at its start. It returns false for a blank line, which therefore ends a block. That keeps the cause of a
 // failure if a program indents its whole error output, and separates the cause from the stack trace
 // only by blank lines.
 func isBlockLine(line []byte) bool {
 	for bytes.HasPrefix(line, []byte("\x1b[")) {
 		_, line, _ = bytes.Cut(line, []byte("m"))
 	}
-	return len(bytes.TrimSpace(line)) > 0 && (line[0] == ' ' || line[0] == '\t' || line[0] == '#')
+	return len(bytes.TrimSpace(line)) > 0 && (line[0] == ' ' || line[0] == '\t' || line[0] == '#' || isRubyFrame(line))
+}
+
+// isRubyFrame reports whether a line looks like "app.rb:7:in `save'". Rake does not indent such lines.
+func isRubyFrame(line []byte) bool {
+	return bytes.HasSuffix(bytes.TrimSpace(line), []byte("'")) && bytes.Contains(line, []byte(":in "))
 }
 
 // hasText reports whether a line contains a letter or a digit. A line without any, such as "^^^" or
