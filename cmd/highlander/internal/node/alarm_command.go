@@ -25,11 +25,12 @@ const (
 
 // run runs the command of a flag for a message. A broken release must not silence the message about it, so the
 // release in which highlander was started stands in for the current one: at once if the command cannot be started,
-// and in every second try of a --notify that keeps failing. Its exit code does not show whether the release is the cause.
+// and in the second try of a --notify that fails, whose exit code does not show whether the release is the cause. Only
+// every eighth try follows that example, because the first release's command may be out of date.
 func (a *Alarm) run(flag string, args, env []string, retries int) error {
 	former, hasFormer := workdir.Former()
 	var err error
-	if !hasFormer || retries%2 == 0 {
+	if !hasFormer || retries%8 != 1 {
 		if err = a.runIn("", flag, args, env); !hasFormer || !hasNotStarted(err) {
 			return err
 		}
