@@ -63,7 +63,7 @@ func TestMessageAboutInterruptionsWaitsAMomentForTheStandbys(t *testing.T) {
 		p.interrupt("mailer")
 	}
 	mailer := p.ids["mailer"]
-	mailer.Holder.Since, mailer.Holder.Next = p.now, ""
+	mailer.Holder.Since = p.now
 	p.ids["mailer"] = mailer
 	p.expect(2 * interval)
 	p.expect(interval, "mailer: keeps being interrupted")

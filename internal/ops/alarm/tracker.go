@@ -285,8 +285,8 @@ func (t *tracker) reportLastingErrors(now time.Time, assessment problems.Assessm
 		since := cmp.Or(before[k], now)
 		t.failingSince[k] = since
 		byKind[p.Kind] = append(byKind[p.Kind], idProblem{key: k, id: id.ID, node: lastNode(id), since: cmp.Or(p.Since, since), problem: p})
-		// Report interruptions at once. The next interruption may cut this node off, which would restart its timer.
-		hasLasted := now.Sub(since) >= ReportAfter || p.Kind == problems.InterruptedOften && t.hasLease && !awaitsStandby(id, now)
+		// Do not wait that long with interruptions. The next interruption may cut this node off, which would restart its timer.
+		hasLasted := now.Sub(since) >= ReportAfter || p.Kind == problems.InterruptedOften && t.hasLease && !awaitsStandbys(id, now)
 		if hasLasted && !slices.Contains(due, p.Kind) {
 			due = append(due, p.Kind)
 		}
@@ -298,11 +298,10 @@ func (t *tracker) reportLastingErrors(now time.Time, assessment problems.Assessm
 	return messages
 }
 
-// awaitsStandby reports whether the standbys of an id may still be returning from the same outage as its holder. A
+// awaitsStandbys reports whether the standbys of an id may still be returning from the same outage as its holder. A
 // message about interruptions waits for them, because only they can show that the server was away for all nodes.
-func awaitsStandby(id highlander.IDStatus, now time.Time) bool {
-	const reconnectTime = 3 * time.Second
-	return id.Holder.Next == "" && now.Sub(id.Holder.Since) < reconnectTime
+func awaitsStandbys(id highlander.IDStatus, now time.Time) bool {
+	return now.Sub(id.Holder.Since).Abs() < problems.ReconnectTime
 }
 
 // report records ids with the same kind of problem as reported, by adding them to an alert. It returns their

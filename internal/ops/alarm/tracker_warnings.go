@@ -51,7 +51,7 @@ func (t *tracker) isWarningToSend(id highlander.IDStatus, p problems.Problem, no
 	case problems.Paused, problems.Unsteady: // a pause is intentional, and a child that failed is restarted
 		return false
 	case problems.Interrupted: // the alert about frequent interruptions stays open for as long as this warning
-		return !t.hasAlert(keyOf(id)) && !awaitsStandby(id, now)
+		return !t.hasAlert(keyOf(id)) && !awaitsStandbys(id, now)
 	case problems.NoStandby:
 		// Avoid redundant messages. A missing host gets its own warning, and all jobs of a crontab have the
 		// same standbys, so only the warning of Program.IDs[0] is sent. A command with --restart no or --wait

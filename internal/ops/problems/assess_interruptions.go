@@ -12,6 +12,9 @@ import (
 	"highlander/internal/hooks"
 )
 
+// ReconnectTime is how long after an outage the nodes need to reconnect, and to publish whether they have shared it.
+const ReconnectTime = 4 * time.Second
+
 const (
 	// interruptionGap is the longest time between two interruptions of one series. A series is shown for as long
 	// after its last interruption, so the problem does not come and go with a link that flaps.
@@ -42,17 +45,12 @@ func interruptionProblem(id highlander.IDStatus, members []highlander.Member, no
 	}
 
 	last, earlier := series[0], series[1]
-	wasConnected := func(node string) bool { return wasConnectedAt(node, members, earlier.Time) }
+	isFaultOfServer := wasServerAway(last, id.Holder, members)
 	hasLeftHost := Host(earlier.Node) == Host(last.Node) && Host(id.Holder.Node) != Host(last.Node)
-	isFaultOfHost := hasLeftHost && wasConnected(id.Holder.Node) && !wasStoppedAfter(last, id.History)
-	if !isFaultOfHost && len(series) < manyInterruptions {
+	hasFledHost := hasLeftHost && !isFaultOfServer && !wasStoppedAfter(last, id.History)
+	if isFaultOfHost := hasFledHost && wasConnectedAt(id.Holder.Node, members, earlier.Time); !isFaultOfHost && len(series) < manyInterruptions {
 		return Problem{}
 	}
-
-	sharesOutage := func(m highlander.Member) bool {
-		return Host(m.Node) != Host(last.Node) && hadTroubleSince(m, earlier.Time)
-	}
-	isFaultOfServer := slices.ContainsFunc(members, sharesOutage) && !wasConnected(id.Holder.Node) && !wasConnected(id.Holder.Next)
 
 	p := Problem{Kind: Interrupted, Since: last.Time, isEvent: true}
 	p.cause = fmt.Sprintf("last on %s, which %s", Host(last.Node), reasonPhrase(last))
@@ -92,18 +90,25 @@ func interruptions(id highlander.IDStatus, now time.Time) (series []highlander.L
 	return series
 }
 
-// wasConnectedAt reports whether a node has been a member since before t, without any trouble with the server. Nodes
-// up to 0.9 do not publish their trouble, but they join anew after an outage that is long enough to move an id.
+// wasConnectedAt reports whether a node has been a member since before t. All nodes join anew after an outage of
+// the server that is long enough to move an id.
 func wasConnectedAt(node string, members []highlander.Member, t time.Time) bool {
-	return slices.ContainsFunc(members, func(m highlander.Member) bool {
-		return m.Node == node && m.Since.Before(t) && !hadTroubleSince(m, t)
-	})
+	return slices.ContainsFunc(members, func(m highlander.Member) bool { return m.Node == node && m.Since.Before(t) })
 }
 
-// hadTroubleSince reports whether a node had trouble with the server in the outage that ended a lease at t, or later.
-func hadTroubleSince(m highlander.Member, t time.Time) bool {
-	trouble, found := hooks.TroubleIn(m.Hint)
-	return found && (trouble.Until == 0 || trouble.Until > t.Add(-leaseEndDelay).UnixMilli())
+// wasServerAway reports whether an outage of the server has caused a loss. Another host must have got the server back
+// between that loss and the current lease. So must the node of the loss, unless it is gone.
+func wasServerAway(loss highlander.LeaseEnd, holder highlander.Holder, members []highlander.Member) bool {
+	isShared := false
+	for _, m := range members {
+		at := hooks.ServerReturnIn(m.Hint)
+		wasAway := at.After(loss.Time.Add(-leaseEndDelay)) && at.Before(holder.Since.Add(ReconnectTime))
+		if m.Node == loss.Node && !wasAway {
+			return false
+		}
+		isShared = isShared || wasAway && Host(m.Node) != Host(loss.Node)
+	}
+	return isShared
 }
 
 // wasStoppedAfter reports whether the lease that followed a loss ended in a shutdown.

@@ -29,8 +29,14 @@ func TestInterruptions(t *testing.T) {
 	alone := running("x", "b#1", "", onA(cut, -1, -2)...)
 	alone.Holder.Since = minute(-1)
 	members := []highlander.Member{{Node: "b#1", Since: minute(-60)}, {Node: "reconnected#1", Since: night.Add(-time.Second)}}
-	for node, until := range map[string]time.Time{"troubled#1": night, "troubled#2": time.UnixMilli(0), "recovered#1": minute(-5)} {
-		members = append(members, highlander.Member{Node: node, Since: minute(-60), Hint: hooks.Trouble{Until: until.UnixMilli()}.AddTo("")})
+	for node, at := range map[string]time.Time{"a#2": night, "shared#1": night, "earlier#1": minute(-1), "later#1": minute(1)} {
+		members = append(members, highlander.Member{Node: node, Since: minute(-60), Hint: hooks.WithServerReturn("", at)})
+	}
+	members = append(members, highlander.Member{Node: "witnessed#1", Since: minute(-60)})
+	resumed := func(node, next string, history ...highlander.LeaseEnd) highlander.IDStatus {
+		id := running("x", node, next, history...)
+		id.Holder.Since = night
+		return id
 	}
 	locked := onA(cut, 0, -1, -2)
 	locked[0].Server = "locked"
@@ -64,16 +70,28 @@ func TestInterruptions(t *testing.T) {
 			"keeps being interrupted since 2027-03-01 03:10:00 UTC, last on a, which could not reach the server",
 		},
 		"three restarts of the server": {
-			running("x", "a#1", "troubled#1", onA(cut, 0, -1, -2)...),
+			resumed("a#1", "shared#1", onA(cut, 0, -1, -2)...),
 			"keeps being interrupted since 2027-03-01 03:10:00 UTC, as the server was away for all nodes",
 		},
 		"three locks": {
-			running("x", "a#1", "troubled#2", locked...),
+			resumed("a#1", "shared#1", locked...),
 			"keeps being interrupted since 2027-03-01 03:10:00 UTC, as the server was locked for all nodes",
 		},
 		"a bad link after an earlier outage of the server": {
-			running("x", "a#1", "recovered#1", onA(cut, 0, -1, -2)...),
+			resumed("a#1", "earlier#1", onA(cut, 0, -1, -2)...),
 			"keeps being interrupted since 2027-03-01 03:10:00 UTC, last on a, which could not reach the server",
+		},
+		"a bad link of two processes on one host": {
+			resumed("a#1", "a#2", onA(cut, 0, -1, -2)...),
+			"keeps being interrupted since 2027-03-01 03:10:00 UTC, last on a, which could not reach the server",
+		},
+		"a bad host, and then a stall of the server": {
+			resumed("later#1", "c#1", onA(cut, 0, -1)...),
+			"interrupted repeatedly at 2027-03-01 03:12:00 UTC, last on a, which could not reach the server; now on later",
+		},
+		"two bad links, and a witness": {
+			resumed("witnessed#1", "shared#1", ended(0, "witnessed#1", cut), ended(-1, "witnessed#1", cut), ended(-2, "witnessed#1", cut)),
+			"keeps being interrupted since 2027-03-01 03:10:00 UTC, last on witnessed, which could not reach the server",
 		},
 		"a slow rhythm": {
 			heldBy("a#1", onA(cut, -9, -18, -27)...),
@@ -90,7 +108,7 @@ func TestInterruptions(t *testing.T) {
 		"two restarts of the server":  {heldBy("a#1", onA(cut, 0, -1)...), ""},
 		"the same, with a new holder": {heldBy("reconnected#1", onA(cut, 0, -1)...), ""},
 		"the same, and then a reboot": {heldBy("b#1", append(onA(highlander.ReasonStopped, 0), onA(cut, -1, -2)...)...), ""},
-		"the same, and then a move":   {heldBy("troubled#1", append(onA(highlander.ReasonMoved, 0), onA(cut, -1, -2)...)...), ""},
+		"the same, and then a move":   {resumed("earlier#1", "c#1", append(onA(highlander.ReasonMoved, 0), onA(cut, -1, -2)...)...), ""},
 		"deploys and moves":           {heldBy("b#1", append(onA(highlander.ReasonStopped, 0, 0, 0), onA(highlander.ReasonMoved, -1, -1)...)...), ""},
 		"deploys that kill":           {heldBy("b#1", ended(0, "a#2", died), ended(-1, "a#1", died), ended(-2, "c#1", cut)), ""},
 		"a crash loop that has ended": {afterDeaths, ""},

@@ -30,7 +30,7 @@ func DrawPatchNight(seed uint64) Story {
 	for range oneOf(d, 2, 2, 3, 3, 4) {
 		length := oneOf(d, d.between(7*second, 11*second), d.between(7*second, 11*second), d.between(11*second, 25*second))
 		outage := oneOf[Action](d, Hang{length}, Block{length, servererr.Slow}, Block{length, servererr.Locked}, Refuse{length})
-		s.Events = append(s.Events, Event{After: d.between(15*second, 40*second), Action: outage})
+		s.Events = append(s.Events, Event{After: d.between(6*second, 40*second), Action: outage})
 	}
 	s.Events[0].After += warmUp
 

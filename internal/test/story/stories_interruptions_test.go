@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"highlander/internal/connect/servererr"
 	"highlander/internal/ops/problems"
@@ -56,6 +57,24 @@ func TestIDThatWasNeverHeldOutlastsAServerThatRefusesWrites(t *testing.T) {
 					if strings.Contains(m.Text, "removed") || strings.Contains(m.Text, "dropped") {
 						t.Errorf("a message is %q", m.Text)
 					}
+				}
+			})
+		})
+	}
+}
+
+func TestSickHostIsNamedBesideOutagesOfTheServer(t *testing.T) {
+	cut := Event{After: 20 * second, Action: CutOff{For: 8 * second}}
+	restart := func(d time.Duration) Event { return Event{After: 20 * second, Action: Refuse{d}} }
+	for name, events := range map[string][]Event{
+		"a short one between its cuts": {cut, restart(2 * second), cut},
+		"a short one after its cuts":   {cut, cut, restart(2 * second)},
+		"two long ones before its cut": {restart(9 * second), restart(9 * second), cut},
+	} {
+		t.Run(name, func(t *testing.T) {
+			playOn(t, servers, incidentOf(placedWorker(prefersA), events...), func(t *testing.T, j *Journal) {
+				if calls := slices.Concat(j.Calls, j.Warnings); len(calls) != 1 || !strings.Contains(calls[0].Text, "last on a") {
+					t.Errorf("--notify was called %d times; want one call that names the host", len(calls))
 				}
 			})
 		})

@@ -1,6 +1,7 @@
 package leasing
 
 import (
+	"cmp"
 	"time"
 
 	"highlander/internal/hooks"
@@ -9,6 +10,9 @@ import (
 
 // maxWitnessWait limits connection.verdictAt, so that a long TTL does not delay the return of the work.
 const maxWitnessWait = 6 * time.Second
+
+// minAbsence is how long requests must fail before their end is published as sessionValue.Returned.
+const minAbsence = time.Second
 
 // connection tells the outages of this node from the outages of the server (rule Drop out).
 //
@@ -28,7 +32,9 @@ type connection struct {
 	// steadySince is the wall-clock time since which the server has confirmed all renewals promptly, or zero.
 	steadySince time.Time
 
-	wasTroubled bool // a request has failed or was slow at some time: see sessionValue.Troubled
+	troubledAt Instant   // when the first request since the last confirmed renewal failed or was retried; zero if none
+	returnedAt time.Time // see sessionValue.Returned
+	hasWitness bool      // a witness has been found since the last confirmed renewal
 
 	// unwitnessed has the last outage of this node on the clock of each node that may still become a witness.
 	unwitnessed map[*session]beatSpan
@@ -48,27 +54,33 @@ func (c *connection) noteRenewal(latency, watchDelay time.Duration, clock clock)
 
 	// A poll follows each write at once, so a long poll interval must not excuse a stall.
 	if limit := writeTimeout(c.ttl); latency > limit+min(watchDelay, limit) {
-		c.noteTrouble()
+		c.noteUnsteady()
 	} else if c.steadySince.IsZero() {
 		c.steadySince = clock.timeOfDay()
 	}
+
+	if c.troubledAt != 0 && clock.now.Sub(c.troubledAt) >= minAbsence && !c.hasWitness {
+		c.returnedAt = clock.timeOfDay()
+	}
+	c.troubledAt, c.hasWitness = 0, false
 }
 
-// noteTrouble records that a request has failed or was slow.
-func (c *connection) noteTrouble() {
+// noteTrouble records that a request has failed or is being retried.
+func (c *connection) noteTrouble(now Instant) {
 	c.noteUnsteady()
-	c.wasTroubled = true
+	c.troubledAt = cmp.Or(c.troubledAt, now)
 }
 
 func (c *connection) noteUnsteady() { c.steadySince = time.Time{} }
 
 func (c *connection) isSteady() bool { return !c.steadySince.IsZero() }
 
-// announcedTrouble returns sessionValue.Troubled. Old trouble is forgotten, to keep the renewals short.
-func (c *connection) announcedTrouble(clock clock) bool {
-	isOld := c.isSteady() && clock.timeOfDay().Sub(c.steadySince) > 2*hooks.DemotionAfterFailure
-	c.wasTroubled = c.wasTroubled && !isOld
-	return c.wasTroubled
+// announcedReturn returns sessionValue.Returned. An old time is left out, to keep the renewals short.
+func (c *connection) announcedReturn(clock clock) int64 {
+	if clock.timeOfDay().Sub(c.returnedAt) > 2*hooks.DemotionAfterFailure {
+		return 0
+	}
+	return c.returnedAt.UnixMilli()
 }
 
 // announcedSteady returns sessionValue.Steady. It withholds the time for a TTL, because on Kubernetes every
@@ -83,7 +95,7 @@ func (c *connection) announcedSteady(clock clock) int64 {
 // noteOutage records that no renewal after the one sent at renewedAt was confirmed in time.
 func (c *connection) noteOutage(renewedAt Instant, sessions *sessionTable, self *session, now Instant) {
 	c.isUp = false
-	c.noteTrouble()
+	c.noteTrouble(now)
 	if c.dropouts.IsRecent(now) {
 		c.verdictAt = now.Add(min(slowestRenewInterval(c.ttl), maxWitnessWait))
 	}
@@ -107,6 +119,7 @@ func (c *connection) seekWitness(now Instant) (hasEndedWait bool) {
 		case isSteady && (hasRenewedThroughout || hasTestified):
 			clear(c.unwitnessed)
 			c.dropouts.Note(now)
+			c.returnedAt, c.hasWitness = time.Time{}, true
 		case !isSteady || !s.isLive():
 			delete(c.unwitnessed, s)
 		}

@@ -143,8 +143,8 @@ func (l liveness) reportedMembers() (members, missing []highlander.Member) {
 		}
 		member := s.member()
 		member.Hint = s.Hint
-		if s.Troubled {
-			member.Hint = hooks.Trouble{Until: s.Steady}.AddTo(s.Hint)
+		if s.Returned != 0 {
+			member.Hint = hooks.WithServerReturn(s.Hint, time.UnixMilli(s.Returned))
 		}
 		if !l.isRenewing(s) {
 			member.SilentSince = s.lastRenewal()

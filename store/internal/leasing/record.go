@@ -89,10 +89,11 @@ type sessionValue struct {
 	// promptly, or zero (rule Drop out). Releases up to 0.8 neither write nor read it.
 	Steady int64 `json:"steady,omitempty"`
 
-	// Troubled says that the owner had a failed or slow request shortly before Steady, or has one now if Steady is zero.
+	// Returned is the Unix time in milliseconds at which the server answered the owner again after an outage. It is
+	// zero if a witness has shown that the outage was the owner's own. It only informs the status.
 	// Witnessed is the last Beat of a session with a shorter TTL, which then fell silent while the server still worked:
 	// see [testimony]. Releases up to 0.9 neither write nor read these fields.
-	Troubled  bool   `json:"troubled,omitempty"`
+	Returned  int64  `json:"returned,omitempty"`
 	Witnessed uint64 `json:"witnessed,omitempty"`
 
 	// Probes says that the owner can follow other nodes to a new primary, and has no rejected password.
