@@ -101,10 +101,11 @@ func (p *project) checkNetsplits() {
 	}
 }
 
-// checkLedgerSeesDoubleWork starts the services once more without the cluster's URL, so that they run
+// checkLedgerSeesDoubleWork starts the services once more in clusters of their own, so that they run
 // beside the project's. It must be the last check, because the ledger keeps the violations.
 func (p *project) checkLedgerSeesDoubleWork() {
-	run := "docker run --detach --volume " + p.ledgerFile + `:/ledger --volume "$PWD/cron:/etc/shop" registry.example/app:1`
+	run := "docker run --detach --env HIGHLANDER_CLUSTER=gossip:// --volume " + p.ledgerFile +
+		`:/ledger --volume "$PWD/cron:/etc/shop" registry.example/app:1`
 	p.hosts[0].run(run + "\n" + run + " highlander cron --id shop --file /etc/shop/crontab")
 	await(p.t, func() error {
 		if l := p.ledger(); len(l.secondChildren()) == 0 || len(l.repeatedTicks()) == 0 {

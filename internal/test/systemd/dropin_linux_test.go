@@ -38,11 +38,19 @@ func dropInOfGuide(t *testing.T) string {
 	return manual.Block(t, "guides/systemd.md", "[Unit]")
 }
 
+// writeDropIn adds the guide's drop-in to the unit "app", with another URL.
+func writeDropIn(h host, url string) {
+	h.t.Helper()
+	h.write("/etc/systemd/system/app.service.d/override.conf", strings.Replace(dropInOfGuide(h.t), workerURL, url, 1))
+	h.run("systemctl daemon-reload")
+}
+
 // The guide refers to the comments of the packaged unit for the reasons of these settings.
 func TestDropInHasTheSettingsOfThePackagedUnit(t *testing.T) {
 	unit, err := os.ReadFile(filepath.Join(manual.Root(t), "packaging", "highlander@.service"))
 	suite.Must(t, err)
-	shared := []string{"StartLimitIntervalSec", "Type", "ExecStop", "SuccessExitStatus", "Restart", "RestartSec", "Delegate"}
+	shared := []string{"StartLimitIntervalSec", "Type", "ExecStop", "SuccessExitStatus", "Restart", "RestartSec",
+		"Environment", "RestartPreventExitStatus", "Delegate"}
 	dropIn := dropInOfGuide(t)
 
 	for line := range strings.Lines(string(unit)) {
@@ -73,8 +81,7 @@ func TestDropIn(t *testing.T) {
 		h.write("/etc/systemd/system/app.service", existingUnit)
 		h.run("install /shared/highlander /usr/bin; chmod +x /usr/bin/app; systemctl start app")
 		h.await("cat /shared/app", "start on "+h.name)
-		h.write("/etc/systemd/system/app.service.d/override.conf", strings.Replace(dropInOfGuide(t), workerURL, url, 1))
-		h.run("systemctl daemon-reload")
+		writeDropIn(h, url)
 	}
 	a.run("systemctl stop app")
 	b.run("systemctl stop app; rm /shared/app")
@@ -117,4 +124,20 @@ func TestDropIn(t *testing.T) {
 	b.expect(show("Result", "app"), "success")
 	a.await("cat /shared/app", "start on a")
 	a.expect("cat /shared/app; find /shared -name old-exec-stop", "stop on b\nstart on a")
+
+	t.Log("a URL that systemd drops, because %2 is an unknown specifier")
+	a.run("rm /shared/app")
+	writeDropIn(b, url+"&name=b%2Dside")
+	if _, err := b.try("systemctl start app"); err == nil {
+		t.Error("the unit has started without its URL")
+	}
+	b.await(show("ActiveState", "app"), "failed")
+	b.await("journalctl --priority err --unit app", "HIGHLANDER_CLUSTER is empty")
+	b.expect("find /shared -name app", "")
+
+	t.Log("the same URL, as the guide says to write it")
+	writeDropIn(b, url+"&name=b%%2Dside")
+	b.run("systemctl start app")
+	b.awaitStatus("app", "standby; app runs on a")
+	a.await("highlander status --cluster '"+url+"'", "b-side")
 }

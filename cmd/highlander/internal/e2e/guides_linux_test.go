@@ -213,7 +213,8 @@ func (r *reader) checkOtherCommand(c containerSpec) {
 	other.exits(0)
 }
 
-// No image is built: the binary must be static, and the Dockerfile's command must run the worker.
+// No image is built: the binary must be static, and the Dockerfile's command must run the worker,
+// but only in a container that is given a URL.
 func TestGuideToImages(t *testing.T) {
 	r := newReaderOnPostgres(t)
 	r.install("worker")
@@ -233,14 +234,21 @@ func TestGuideToImages(t *testing.T) {
 	}
 
 	var image containerSpec
+	var variables string
 	for line := range strings.Lines(manual.Block(t, "guides/docker.md", "COPY highlander")) {
 		switch instruction, value, _ := strings.Cut(line, " "); instruction {
 		case "ENTRYPOINT":
 			must(t, json.Unmarshal([]byte(value), &image.EntryPoint))
 		case "CMD":
 			must(t, json.Unmarshal([]byte(value), &image.Command))
+		case "ENV":
+			variables += " " + strings.TrimSpace(value)
 		}
 	}
+	withoutURL := r.start("env -u " + clusterEnv + variables + " ./" + image.commandLine())
+	withoutURL.stderr.next(clusterEnv + " is empty")
+	withoutURL.exits(2)
+
 	r.start("./" + image.commandLine()).stdout.next("worker works")
 	r.checkOtherCommand(image)
 }
