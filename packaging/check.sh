@@ -16,6 +16,11 @@ for file in man/man1/highlander{,-serve,-run,-cron,-clusters}.1.gz bash-completi
 	[ -s "$root/usr/share/$file" ] || fail "$deb lacks /usr/share/$file"
 done
 
+# needrestart evaluates its settings as Perl, and stops at an error in any file.
+exempt=$(perl -e 'do shift or $@ and die $@; for $unit (@ARGV) { print $unit if grep { $unit =~ $_ && !$nrconf{override_rc}{$_} } keys %{$nrconf{override_rc}} }' \
+	"$root/etc/needrestart/conf.d/highlander.conf" highlander{,-cron}@check.service)
+[ "$exempt" = highlander-cron@check.service ] || fail "$deb must exempt only crontabs from needrestart, but exempts: $exempt"
+
 version=$(dpkg-deb --field "$deb" Version | tr '~' -)
 printed=$("$root/usr/bin/highlander" --version)
 [[ $printed == *"v${version%-1}"* ]] || fail "$deb has version $version, but its command prints: $printed"

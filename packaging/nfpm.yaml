@@ -27,6 +27,7 @@ contents:
   - {src: "${FILES}/highlander", dst: /usr/bin/highlander, expand: true, file_info: {mode: 0755}}
   - {src: packaging/highlander@.service, dst: /usr/lib/systemd/system/highlander@.service, file_info: {mode: 0644}}
   - {src: packaging/highlander-cron@.service, dst: /usr/lib/systemd/system/highlander-cron@.service, file_info: {mode: 0644}}
+  - {src: packaging/needrestart.conf, dst: /etc/needrestart/conf.d/highlander.conf, type: config|noreplace, file_info: {mode: 0644}}
   - {dst: /etc/highlander, type: dir}
   - {src: packaging/example-cron.env, dst: /etc/highlander/example-cron.env, type: config|noreplace, file_info: {mode: 0644}}
   - {src: packaging/example.env, dst: /etc/highlander/example.env, type: config|noreplace, file_info: {mode: 0644}}

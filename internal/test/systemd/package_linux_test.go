@@ -292,6 +292,7 @@ func testRemoval(_ *testing.T, a, b host) {
 
 	a.run("dpkg --purge highlander")
 	a.run("test -s /etc/highlander/mailer.env; test -d /var/lib/highlander/mailer; test ! -e /etc/highlander/example.env")
+	a.run("test ! -e /etc/needrestart")
 
 	// As rpm does it.
 	b.run("cd /var/lib/dpkg/info; ./highlander.prerm 0; rm /usr/lib/systemd/system/highlander*; ./highlander.postrm 0")
