@@ -162,6 +162,9 @@ func (s *etcdStore) watch(ctx context.Context, c *connection, tell func(store.Ch
 	if err != nil {
 		return err
 	}
+	if stored.Header.ClusterId == 0 && isKine(ctx, c) { // etcd has a cluster ID, and is spared the request
+		return errKine
+	}
 	s.tokenFloor.Store(highestOldToken(s.prefix, stored.Kvs))
 	tell(store.Changes{All: true, Records: s.records(stored.Kvs)})
 	running.Go(func() { s.warnOfOldVersion(ctx, c) })

@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"context"
+	"errors"
 
 	"github.com/coreos/go-semver/semver"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -38,4 +39,14 @@ func isTooOld(version string) bool {
 		fixed = semver.Version{Major: 3, Minor: 4, Patch: 36}
 	}
 	return v.LessThan(fixed)
+}
+
+var errKine = errors.New("the server is kine, which supports only the requests of Kubernetes: use kubernetes://, or a real etcd")
+
+// isKine reports whether the server calls itself kine, the substitute for etcd in k3s. Kine refuses to
+// update a record. On an SQL database it also omits the Version of keys, so that all records look
+// deleted, and a node would wait without any error.
+func isKine(ctx context.Context, c *connection) bool {
+	list, err := etcdserverpb.NewClusterClient(c.grpc).MemberList(ctx, &etcdserverpb.MemberListRequest{})
+	return err == nil && len(list.Members) == 1 && list.Members[0].Name == "kine"
 }
