@@ -22,6 +22,9 @@ type members struct {
 	areAlike    bool       // isAlike was true for all peers that were not gone at the last call of elect
 	byHost      []siblings // caches the result of hosts; nil if it must be recomputed
 
+	// wokeAt is when this node last woke from a long stall. Nodes may have come and gone on any host during it.
+	wokeAt time.Duration
+
 	// unreadable contains the names of the nodes whose memberlist metadata this node cannot parse. Such a node
 	// might hold any id, so no id is granted while this map has an entry (rule Bad metadata). The value is the
 	// time at which the entry expires.
@@ -279,7 +282,7 @@ func (m *members) remembersSince(host siblings, lateBy time.Duration) time.Durat
 			silentSince = max(silentSince, m.lastContact(p)+lateBy)
 		}
 	}
-	return max(since, silentSince)
+	return max(since, silentSince, m.wokeAt)
 }
 
 // rankOnHost returns how many older nodes run on this node's host.

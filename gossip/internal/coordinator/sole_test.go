@@ -725,3 +725,52 @@ func TestCoordinatorIsNotSettledByAFollower(t *testing.T) {
 		t.Error("the coordinator is settled")
 	}
 }
+
+// While the nodes of two hosts sleep, a sibling of the first forms a quorum with the third host, and ends.
+func TestNodeThatHasSleptIsNoWitness(t *testing.T) {
+	for _, bothSleep := range []bool{false, true} {
+		s := &netsplit{scenario: newScenario(t, 6)}
+		s.ports, s.quorum, s.patience, s.stopWithin = 2, 2, 6*sec, 5*sec
+		for _, h := range s.hosts {
+			h.skew = time.Hour
+		}
+		startAt := func(host int, others ...*process) *process {
+			p := s.start(s.hosts[host], s.scenario)
+			p.joined = true
+			for _, other := range others {
+				p.join(other)
+			}
+			s.pass(sec)
+			return p
+		}
+		a := startAt(0)
+		b := startAt(2, a)
+		c := startAt(4, a, b)
+		s.pass(15 * sec)
+		c.sayGoodbye()
+		c.kill()
+		s.pass(30 * sec)
+
+		a.frozen, b.frozen = true, bothSleep
+		s.cutOff([]int{2, 3})
+		s.pass(10 * sec)
+		c = startAt(4)
+		sibling := startAt(1, c)
+		s.want(c)
+		s.until("the third host has the id", func() bool { return c.wants["id"].has })
+
+		sibling.kill()
+		for i := range s.cut {
+			clear(s.cut[i])
+		}
+		s.cutOff([]int{4, 5})
+		s.onLapse = func(p *process, _ Claim) { s.after(10*ms, func() { p.run(func() { s.release(p) }) }) }
+		a.wake()
+		b.wake()
+		s.want(b)
+		s.until("the second host has the id", func() bool { return b.wants["id"].has })
+		if holders := s.holders(); len(holders) > 1 {
+			t.Errorf("both nodes have slept: %t; the holders are %v", bothSleep, names(holders))
+		}
+	}
+}
