@@ -285,7 +285,7 @@ func (t *tracker) reportLastingErrors(now time.Time, assessment problems.Assessm
 		since := cmp.Or(before[k], now)
 		t.failingSince[k] = since
 		byKind[p.Kind] = append(byKind[p.Kind], idProblem{key: k, id: id.ID, node: lastNode(id), since: cmp.Or(p.Since, since), problem: p})
-		// Do not wait that long with interruptions. The next interruption may cut this node off, which would restart its timer.
+		// Report interruptions early. The next interruption may cut this node off, which would restart its timer.
 		hasLasted := now.Sub(since) >= ReportAfter || p.Kind == problems.InterruptedOften && t.hasLease && !awaitsStandbys(id, now)
 		if hasLasted && !slices.Contains(due, p.Kind) {
 			due = append(due, p.Kind)

@@ -75,10 +75,9 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 
 		own := moreUrgent(problemOf(*id, now), interruptionProblem(*id, report.Members, now))
 		own = moreUrgent(checks.holderProblem(*id), own)
-		if own.Kind == Overdue || own.Kind == LongQueued {
-			if checks.failsOnHolder(crontabs[cronline.OriginOf(id.Checkpoint).Crontab]) {
-				continue // the problem of the crontab says why
-			}
+		isHeldBack := own.Kind == Overdue || own.Kind == LongQueued
+		if isHeldBack && checks.failsOnHolder(crontabs[cronline.OriginOf(id.Checkpoint).Crontab]) {
+			continue // the problem of the crontab says why
 		}
 		ofNodes := moreUrgent(a.copies.problemOf(*id), revisions.problemOf(*id, now))
 		if p := cluster.explain(*id, checks.explain(*id, moreUrgent(own, ofNodes))); p.Kind != "" {

@@ -23,10 +23,11 @@ const (
 	exitNotFound      = 127
 )
 
-// run runs the command of a flag for a message. A broken release must not silence the message about it, so the
-// release in which highlander was started stands in for the current one: at once if the command cannot be started,
-// and in the second try of a --notify that fails, whose exit code does not show whether the release is the cause. Only
-// every eighth try follows that example, because the first release's command may be out of date.
+// run runs the command of a flag for a message. A broken release must not silence the message about it, so a command
+// that cannot start there is run in the release in which highlander was started.
+//
+// Any other failure of --notify may or may not come from the release, so its second try is made in the first release.
+// Later tries go there only rarely, because that command may be out of date.
 func (a *Alarm) run(flag string, args, env []string, retries int) error {
 	former, hasFormer := workdir.Former()
 	var err error
