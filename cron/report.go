@@ -154,7 +154,15 @@ func (m *stateMachine) applyReport(now time.Time, r attemptReport) {
 // undoAttempt reverses prepareAttempt for an attempt that never started, and makes the attempt due
 // again at once. Holders of release 0.2 start such an attempt too, because they treat a run with
 // zero attempts as due for a rerun.
+//
+// A tick does not become due again if the job has rejoined its crontab at a later time, because its
+// line may have run that tick under another id meanwhile.
 func (m *stateMachine) undoAttempt(now time.Time, r attemptReport) {
+	if run := m.Run; run.Final && run.Attempts == 1 && !run.Manual && run.Tick < milliOf(m.Last) {
+		r.undo(run)
+		m.closeRun(run)
+		return
+	}
 	m.log.Warn("run could not start, and is due again", "tick", m.format(m.Run.Tick.time()), "due_on", m.Run.Node)
 	r.undo(m.Run)
 	m.RetryAt = milliOf(now)
