@@ -28,9 +28,7 @@ func (a *alert) covers(f highlander.Failure, checkpoint []byte) bool {
 		return true
 	}
 	run := job.Results[i]
-	wasDueInRun := func(r cron.Result) bool { return r.Tick.After(run.Tick) && r.Tick.Before(endOf(run)) }
-	isEndOfHang := a.Kind == problems.RunHangs && slices.ContainsFunc(job.Results, wasDueInRun)
-	return isEndOfHang || run.Outcome == cron.Interrupted
+	return run.Outcome == cron.Interrupted || a.Kind == problems.RunHangs && problems.HasHung(job, run)
 }
 
 // unreportedFailure returns when a job of n first failed by itself after a message about only interrupted runs, or zero.
@@ -40,25 +38,19 @@ func (n *notification) unreportedFailure(id highlander.IDStatus) (at time.Time) 
 		return time.Time{}
 	}
 	job, _ := cron.DecodeStatus(id.Checkpoint)
-	wasInterrupted := false
-	for _, run := range job.Results {
-		isReported := endOf(run).Unix() <= n.Sent
-		switch {
-		case run.Outcome == cron.Succeeded && wasInterrupted:
-			return at
-		case run.Outcome == cron.Interrupted:
-			wasInterrupted = wasInterrupted || isReported
-		case !run.Outcome.IsFailure():
-		case isReported:
+	failures := slices.DeleteFunc(job.Results, func(r cron.Result) bool { return !r.Outcome.IsFailure() || r.Tick.After(id.Failure.Tick) })
+	for i, run := range failures { // the newest first
+		isReported, isOwn := endOf(run).Unix() <= n.Sent, run.Outcome != cron.Interrupted
+		switch beginsSeries := i+1 >= id.Failure.InRow; {
+		case isOwn && isReported:
 			return time.Time{}
-		case !run.Tick.After(id.Failure.Tick): // or else its output is not stored yet
+		case isOwn:
 			at = endOf(run)
+		case isReported && beginsSeries:
+			return at
 		}
 	}
-	if !wasInterrupted {
-		return time.Time{}
-	}
-	return at
+	return time.Time{}
 }
 
 func endOf(run cron.Result) time.Time { return run.Started.Add(run.Duration) }

@@ -54,7 +54,7 @@ func TestNoOpenErrorHidesANewFailure(t *testing.T) {
 	} {
 		for failure, begin := range map[problems.Kind]func(*pager){
 			problems.CrashLoop: func(p *pager) { p.crashLoop("x") },
-			problems.RunFailed: func(p *pager) { p.setRuns("x", pastRun{cron.Failed, 1, 1}) },
+			problems.RunFailed: func(p *pager) { p.setRuns("x", pastRun{cron.Failed, 45, 45}, pastRun{cron.Skipped, 15, 0}) },
 		} {
 			t.Run(fmt.Sprint(failure, " after ", kind), func(t *testing.T) {
 				p := newPager(t, "x")
@@ -90,7 +90,7 @@ func TestFailureWithTheCauseOfAnOpenErrorIsNotSent(t *testing.T) {
 			p.setRuns("x", pastRun{cron.Interrupted, 60, 0})
 		}},
 		"the run that hung fails": {problems.RunHangs, func(p *pager, _ time.Time) {
-			p.setRuns("x", pastRun{cron.Failed, 600, 600}, pastRun{cron.Skipped, 540, 0})
+			p.setRuns("x", pastRun{cron.Failed, 9000, 9000}, pastRun{cron.Skipped, 4000, 0})
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -109,6 +109,18 @@ func isHang(ticks int64, sinceFirst time.Duration) bool {
 	return ticks >= hangsAfterTicks || ticks > 0 && sinceFirst > hangsAfter
 }
 
+// HasHung reports whether a run that has ended had counted as hanging.
+func HasHung(job cron.Status, run cron.Result) bool {
+	var ticks int64
+	first := endOf(run)
+	for _, r := range job.Results { // the newest first
+		if r.Tick.After(run.Tick) && r.Tick.Before(endOf(run)) {
+			ticks, first = ticks+r.Ticks, r.Tick
+		}
+	}
+	return isHang(ticks, endOf(run).Sub(first))
+}
+
 // isWithinTimeout reports whether a run has a time-out that can still be expected to end it. Such a run does not
 // hang, however many ticks it outlasts, because the user has said how long it may take.
 func isWithinTimeout(run cron.Result, now time.Time) bool {

@@ -22,7 +22,7 @@ func (c messagesRule) checkNoFailureIsHidden(id string) {
 		calls := filter(c.Calls, func(call *Message) bool { return call.ID == id && call.At <= during.To })
 		ofFailures := filter(calls, (*Message).isOfFailure)
 		isHeard := len(ofFailures) > 0 && (last(ofFailures).At >= m.At || !last(ofFailures).IsRecovery)
-		isInterruptionOnly := m.Kind == problems.RunFailed && !slices.ContainsFunc(ofFailures, isOfFault)
+		isInterruptionOnly := m.Kind == problems.RunFailed && !slices.ContainsFunc(ofFailures, isOfFault) && !c.wasCorrected(ofFailures)
 		if (!isHeard || isInterruptionOnly && !isRelapse(calls, during.To)) && !c.mayEndAHang(m, calls) {
 			c.failf(id, m.At, "an earlier message hides %q from --notify", m.Kind)
 			return
@@ -32,6 +32,16 @@ func (c messagesRule) checkNoFailureIsHidden(id string) {
 
 // isOfFault reports whether a message has the error of a child's [Fault].
 func isOfFault(m *Message) bool { return strings.Contains(m.Text, errFault.Error()) }
+
+// wasCorrected reports whether a call is about a run that had failed by itself, but was taken for interrupted at first.
+// The next failure is then not sent, because the job's results no longer show an interruption.
+func (c messagesRule) wasCorrected(calls []*Message) bool {
+	return slices.ContainsFunc(calls, func(m *Message) bool {
+		return slices.ContainsFunc(c.runs[m.ID], func(r *Run) bool {
+			return r.isFailure() && r.Tick == m.Failure.Tick.Sub(epoch) && c.outageOf(r.Process, Span{r.To, r.To + noticeTime}) != nil
+		})
+	})
+}
 
 // mayEndAHang reports whether m is about a run that was reported as hanging.
 func (c messagesRule) mayEndAHang(m *Message, calls []*Message) bool {
