@@ -12,6 +12,7 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/internal/base/retry"
+	"highlander/internal/crontab/cronline"
 	"highlander/internal/hooks"
 )
 
@@ -174,7 +175,7 @@ func TestGlitchOfTheCheckCostsNoTick(t *testing.T) {
 	})
 }
 
-func TestRebootProgramThatMakesTheCheckFailIsNotRestartedForEver(t *testing.T) {
+func TestRebootProgramThatMakesTheCheckFailIsRarelyRestarted(t *testing.T) {
 	for nodes, want := range map[string]int{"a": 1, "ab": 3} {
 		t.Run(nodes, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
@@ -189,7 +190,7 @@ func TestRebootProgramThatMakesTheCheckFailIsNotRestartedForEver(t *testing.T) {
 					}
 					w.serveSet(node, h.config(), daemon, scheduled("* * * * *", hourly("x", 0)))
 				}
-				w.until("30m")
+				w.until("10m")
 				if starts := strings.Count(strings.Join(w.starts, " "), "daemon"); starts != want {
 					t.Errorf("on the nodes %q, the program has started %d times, want %d", nodes, starts, want)
 				}
@@ -211,5 +212,54 @@ func TestRebootProgramLeavesABrokenHostEachTime(t *testing.T) {
 		}
 		w.until("3h1m")
 		w.expectStarts("daemon@00:00/a daemon@01:00/b daemon@02:00/a daemon@03:00/b x@00:30/a x@01:00/b x@01:30/b x@02:00/a x@02:30/a x@03:00/b")
+	})
+}
+
+func TestQueuedRunGetsItsOwnCheck(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var a host
+		w.maxRuns = 1
+		jobs := []Job{hourly("x", 3*time.Second), hourly("y", 0)}
+		w.serveSet("a", a.config(), jobs...)
+		w.serve("b", jobs...)
+		w.until("1h0m1s")
+		a.isBroken.Store(true)
+		w.until("1h1m")
+		w.expectStarts("x@01:00/a y@01:00/b")
+	})
+}
+
+func TestRebootLineThatHasEndedHoldsUpNoMove(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var a, b host
+		jobs := []Job{scheduled("@reboot", hourly("once", 0)), scheduled("* * * * *", hourly("x", 0))}
+		w.serveSet("a", a.config(), jobs...)
+		w.serveSet("b", b.config(), jobs...)
+		for i, broken := range []*host{&a, &b, &a} {
+			w.until(fmt.Sprintf("%dm30s", i))
+			a.isBroken.Store(broken == &a)
+			b.isBroken.Store(broken == &b)
+		}
+		w.until("3m1s")
+		w.expectStarts("once@00:00/a once@00:01/b once@00:02/a once@00:03/b x@00:01/b x@00:02/a x@00:03/b")
+	})
+}
+
+func TestBackgroundProcessHoldsUpNoMove(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var a host
+		server := scheduled("1 0 * * *", hourly("server", 0))
+		server.Run = func(ctx context.Context) error {
+			cronline.GoOnInBackground(ctx, nil)
+			<-ctx.Done()
+			return nil
+		}
+		jobs := []Job{server, hourly("x", 0)}
+		w.serveSet("a", a.config(), jobs...)
+		w.serve("b", jobs...)
+		w.until("30m")
+		a.isBroken.Store(true)
+		w.until("1h0m2s")
+		w.expectStarts("server@00:01/a x@01:00/b")
 	})
 }

@@ -160,17 +160,25 @@ func (g *group) unpin() {
 	defer g.mu.Unlock()
 	if g.pinned--; g.pinned == 0 {
 		g.lease.Unpin()
-		if g.isCheckFailing() {
-			notify(g.failed)
-		}
 	}
 }
 
-// hasRun reports whether a job other than @reboot has a run in progress.
-func (g *group) hasRun() bool {
+// isPinned reports whether a job other than @reboot has a run in progress, or background processes.
+func (g *group) isPinned() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.pinned > 0
+}
+
+// isBusy reports whether the job with the given id has an unfinished run.
+func (g *group) isBusy(id string) bool {
+	l := g.lines[id]
+	if l == nil {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.busy
 }
 
 func (g *group) isCheckFailing() bool { return g.check != nil && g.check.isFailing.Load() }

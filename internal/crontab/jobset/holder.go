@@ -67,7 +67,6 @@ func (n nameService) Serve(ctx context.Context, control hooks.Control) error {
 		inspector:  inspector,
 		state:      control.State,
 		isLost:     control.IsLost,
-		since:      lease.Since,
 		log:        n.set.Logger.With("id", lease.ID, "node", lease.Node),
 		successors: map[string]successor{},
 		closed:     map[string]bool{},
@@ -97,7 +96,6 @@ type nameHolder struct {
 	inspector highlander.Inspector
 	state     hooks.Checkpointer
 	isLost    func(id string) bool
-	since     time.Time // when the name lease began
 	log       *slog.Logger
 	badDisk   diskErrors
 	messages  <-chan string
@@ -158,6 +156,10 @@ func (h *nameHolder) hold(ctx context.Context) error {
 		case <-h.failed:
 			failedCheck = h.recheck(ctx)
 			err = failedCheck
+		case <-h.queue.emptied:
+			if h.isCheckFailing() {
+				notify(h.failed)
+			}
 		case <-h.recheckAt:
 			notify(h.failed)
 		case cause := <-h.badDisk:

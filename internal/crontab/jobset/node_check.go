@@ -11,13 +11,13 @@ import (
 )
 
 const (
-	// checkValidity is how long a passed check counts for the runs that were due when it began. Those runs may wait in
-	// the queue, and one check for each of them would add up.
+	// A passed check counts for the runs that were due when it ended, while they start at most maxStartGap apart, and for
+	// no longer than checkValidity. So a burst shares one check, but a run that has waited for another gets its own.
+	maxStartGap   = time.Second
 	checkValidity = 10 * time.Second
 
-	// rebootProbation is how long a node must hold the crontab before a passed check shows that its @reboot programs do
-	// not make the check fail.
-	rebootProbation = 10 * time.Minute
+	// stopProgramsInterval is the minimum time between two moves away from one node that stop its long-lived programs.
+	stopProgramsInterval = 10 * time.Minute
 )
 
 // nodeCheck shares the node's eligibility check (--only-if) among the jobs of a named crontab. A job asks it before
@@ -30,15 +30,21 @@ type nodeCheck struct {
 	running   chan struct{} // a lock that is held during a check, so that other jobs wait for its result
 	lastPass  atomic.Pointer[checkPass]
 	isFailing atomic.Bool
-	passedAt  time.Time // the end of the last passed check. It does not change while isFailing, except in repeat
 }
 
-type checkPass struct{ began, ended time.Time }
+type checkPass struct {
+	at     time.Time
+	usedAt time.Time // guarded by nodeCheck.running
+}
+
+func newPass() *checkPass { return &checkPass{time.Now(), time.Now()} }
 
 // passesFor reports whether an attempt that has been due since the given time may start.
 func (c *nodeCheck) passesFor(due time.Time) bool {
 	defer c.lock()()
-	if pass := c.lastPass.Load(); pass != nil && !pass.began.Before(due) && time.Since(pass.ended) < checkValidity {
+	pass := c.lastPass.Load()
+	if pass != nil && !pass.at.Before(due) && time.Since(pass.at) < checkValidity && time.Since(pass.usedAt) < maxStartGap {
+		pass.usedAt = time.Now()
 		return true
 	}
 	if !c.isFailing.Load() && c.runLocked() != nil {
@@ -60,13 +66,12 @@ func (c *nodeCheck) lock() (unlock func()) {
 
 func (c *nodeCheck) runLocked() error {
 	c.lastPass.Store(nil)
-	began, err := time.Now(), context.Cause(c.ctx)
+	err := context.Cause(c.ctx)
 	if err == nil {
 		err = c.check(c.ctx)
 	}
 	if c.isFailing.Store(err != nil); err == nil {
-		c.passedAt = time.Now()
-		c.lastPass.Store(&checkPass{began, c.passedAt})
+		c.lastPass.Store(newPass())
 	}
 	return err
 }
@@ -75,7 +80,7 @@ func (c *nodeCheck) runLocked() error {
 func (h *nameHolder) startChecks(ctx context.Context, check func(context.Context) error) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	h.check = &nodeCheck{ctx: ctx, check: check, failed: h.failed, running: make(chan struct{}, 1)}
-	h.check.lastPass.Store(&checkPass{began: h.since, ended: time.Now()}) // the singleton's check at the take-over
+	h.check.lastPass.Store(newPass()) // the singleton's check at the take-over
 	return func() {
 		cancel()
 		_ = h.check.repeat() // it only waits for the lock
@@ -89,7 +94,7 @@ func (h *nameHolder) startChecks(ctx context.Context, check func(context.Context
 // The crontab leaves only if the check has failed twice in a row, the second time without any run in progress. So no run
 // is cut short, and neither a single glitch nor a run that makes the check fail costs a hand-over.
 func (h *nameHolder) recheck(ctx context.Context) error {
-	hadFailed, wasIdle := h.check.isFailing.Load(), !h.hasRun()
+	hadFailed, wasIdle := h.check.isFailing.Load(), !h.queue.hasRuns()
 	err := h.check.repeat()
 	if err == nil {
 		h.recheckAt = nil
@@ -103,7 +108,7 @@ func (h *nameHolder) recheck(ctx context.Context) error {
 		notify(h.failed)
 		return nil
 	}
-	if wasIdle && !h.hasRun() && h.mayStopReboots(ctx) {
+	if wasIdle && !h.queue.hasRuns() && h.mayStopPrograms(ctx) {
 		return err
 	}
 
@@ -115,17 +120,17 @@ func (h *nameHolder) recheck(ctx context.Context) error {
 	return nil
 }
 
-// mayStopReboots reports whether the crontab may leave this node, which stops its @reboot programs. Such a program may
-// itself make the check fail, and would then be restarted on one node after the other. So a node gives way only to a
-// standby, and not twice in a row.
-func (h *nameHolder) mayStopReboots(ctx context.Context) bool {
-	if !slices.ContainsFunc(h.jobs, func(job Job) bool { return job.schedule.OpenEnded }) {
+// mayStopPrograms reports whether the crontab may leave this node, which stops its @reboot programs and the background
+// processes of its runs. Those may never end, so the move does not wait for them. But they may themselves make the check
+// fail, and would then be restarted on one node after the other.
+func (h *nameHolder) mayStopPrograms(ctx context.Context) bool {
+	isRunningReboot := func(job Job) bool { return job.schedule.OpenEnded && h.isBusy(job.ID) }
+	if !h.isPinned() && !slices.ContainsFunc(h.jobs, isRunningReboot) {
 		return true
 	}
-	isCleared := h.check.passedAt.Sub(h.since) >= rebootProbation
-	if h.set.hasStoppedReboots && !isCleared || !h.anotherNodeWaits(ctx) {
+	if time.Since(h.set.stoppedProgramsAt) < stopProgramsInterval || !h.anotherNodeWaits(ctx) {
 		return false
 	}
-	h.set.hasStoppedReboots = true
+	h.set.stoppedProgramsAt = time.Now()
 	return true
 }

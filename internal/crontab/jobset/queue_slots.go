@@ -112,6 +112,13 @@ func (q *queue) wakeFirst() {
 	}
 }
 
+// hasRuns reports whether a command other than @reboot is running, or is about to start.
+func (q *queue) hasRuns() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.taken > 0
+}
+
 // slot implements [cronline.Slot]. queue.mu guards its fields.
 type slot struct {
 	queue             *queue
@@ -134,5 +141,8 @@ func (s *slot) decrementOnce(done *bool, count *int) {
 		*done = true
 		*count--
 		s.queue.wakeFirst()
+		if s.queue.taken == 0 {
+			notify(s.queue.emptied)
+		}
 	}
 }

@@ -56,7 +56,8 @@ func (c *crontabRule) turnOf(line Line, tick, deadline time.Duration, available 
 	isOnTime := slices.ContainsFunc(c.runs[line.ID], func(r *Run) bool {
 		return r.Tick >= tick && r.LeaseSince < tick-handOverTime && c.outageOf(r.Process, saving) == nil
 	})
-	if isOnTime {
+	isHeldBack := slices.ContainsFunc(c.Unmounts, func(u Unmounted) bool { return c.heldBackBy(line, u).contains(tick) })
+	if isOnTime && !isHeldBack {
 		return deadline
 	}
 

@@ -141,10 +141,13 @@ func (f *follower) noteProgress(now time.Time, isHeld bool) error {
 	if isHeld {
 		f.heldAt, f.progress = now, f.state()
 	}
-	if now.Sub(f.heldAt) >= maxVacancy {
-		return fmt.Errorf("its node is gone, and no other has taken over; the run was %s", f.state())
+	if now.Sub(f.heldAt) < maxVacancy {
+		return nil
 	}
-	return nil
+	if f.run.Outcome == "" {
+		return fmt.Errorf("the run has no result, as %s is gone and no other node has taken over", problems.Host(f.run.Node))
+	}
+	return fmt.Errorf(`the job has no holder, see "highlander status"; the run is %s, and starts when a node takes over`, f.state())
 }
 
 // state describes the run as it was last seen.
