@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/crontab/cronline"
 	"highlander/store"
 	"highlander/store/storetest"
 )
@@ -120,6 +121,23 @@ func TestReportOfARetryThatWasNeverStartedNeedsNoTime(t *testing.T) {
 	sent, _ := parseReport(m.unsaved[0].String())
 	if sent.undo(m.Run); m.Run.Attempts != 1 || m.Run.Late != 5 {
 		t.Errorf("another node has the run %+v, want one attempt that started 5 ms late", m.Run)
+	}
+}
+
+// A delayed save has added the tick to an id that the crontab had left, and the line has run it under another id.
+func TestTickFromBeforeAJoinDoesNotBecomeDueAgain(t *testing.T) {
+	for joinedAt, want := range map[string]bool{"2027-01-01T01:00:00Z": true, "2027-01-01T01:30:00Z": false} {
+		m := newTestStateMachine(t, Job{Schedule: "@hourly"}, at("2027-01-01T00:30:00Z"))
+		m.advance(at("2027-01-01T01:00:00Z"))
+		neverStarted := m.unsaved[0]
+		m.unsaved = nil
+
+		now := at("2027-01-01T01:31:00Z")
+		m.join(&cronline.Join{After: at(joinedAt)})
+		m.applyReport(now, neverStarted)
+		if m.advance(now); m.hasPreparedAttempt() != want {
+			t.Errorf("after a join at %s, the tick is started: %t", joinedAt, !want)
+		}
 	}
 }
 

@@ -282,22 +282,3 @@ func TestStopSucceedsForAJobThatIsThenRetired(t *testing.T) {
 		})
 	}
 }
-
-// The save of a arrives after b has started the tick as v2. Then v1 returns without a predecessor that could show that.
-func TestDelayedSaveRepeatsNoTickWhenARemovedLineReturns(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		v1, v2 := release("v1", 0), release("v2", 0)
-		w.ttl = time.Minute
-		a := w.serve("a", v1)
-		b := w.serve("b", v2)
-		w.until("5m59.999s")
-		heal := a.cutOff()
-		w.until("8m")
-		heal()
-		b.reload()
-		w.until("8m10s")
-		b.reload(v1)
-		w.until("13m")
-		w.expectStarts("v1@00:12/b v2@00:06/b")
-	})
-}
