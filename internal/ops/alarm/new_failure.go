@@ -34,7 +34,7 @@ func (a *alert) covers(f highlander.Failure, checkpoint []byte) bool {
 // unreportedFailure returns when a job of n first failed by itself after a message about only interrupted runs, or zero.
 // That message blamed the node or the server.
 func (n *notification) unreportedFailure(id highlander.IDStatus) (at time.Time) {
-	if n.Kind != problems.RunFailed || id.Failure == nil {
+	if n.Kind != problems.RunFailed || id.Failure == nil || id.Failure.InRow == 0 {
 		return time.Time{}
 	}
 	job, _ := cron.DecodeStatus(id.Checkpoint)

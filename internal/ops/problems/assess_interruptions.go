@@ -97,13 +97,14 @@ func wasConnectedAt(node string, members []highlander.Member, t time.Time) bool 
 }
 
 // wasServerAway reports whether an outage of the server has caused a loss. Another host must have got the server back
-// between that loss and the current lease. So must the node of the loss, unless it is gone.
+// between that loss and the current lease. So must the node of the loss, if it has the id again. Otherwise that
+// node may be gone, or rest without having published its return.
 func wasServerAway(loss highlander.LeaseEnd, holder highlander.Holder, members []highlander.Member) bool {
 	isShared := false
 	for _, m := range members {
 		at := hooks.ServerReturnIn(m.Hint)
 		wasAway := at.After(loss.Time.Add(-leaseEndDelay)) && at.Before(holder.Since.Add(ReconnectTime))
-		if m.Node == loss.Node && !wasAway {
+		if m.Node == loss.Node && m.Node == holder.Node && !wasAway {
 			return false
 		}
 		isShared = isShared || wasAway && Host(m.Node) != Host(loss.Node)

@@ -11,7 +11,7 @@ import (
 func DrawPatchNight(seed uint64) Story {
 	d := dice{rand.New(rand.NewPCG(seed, 6))}
 	s := Story{
-		Cluster:  Cluster{Kind: oneOf(d, Notifying, Notifying, Polling), TTL: 12 * second, Latency: oneOf(d, 0, 1*ms, 5*ms)},
+		Cluster:  Cluster{Kind: oneOf(d, Notifying, Notifying, Polling), TTL: oneOf(d, 12*second, 12*second, 20*second), Latency: oneOf(d, 0, 1*ms, 5*ms)},
 		Program:  d.soundProgram(oneOf(d, Placement{}, Placement{Priority: map[Host]int{"a": 10}})),
 		Replicas: []Replica{{"a", oldVersion}, {"b", oldVersion}, {"c", oldVersion}}[:2+d.IntN(2)],
 		Quiet:    minute,
@@ -28,7 +28,7 @@ func DrawPatchNight(seed uint64) Story {
 	}
 
 	for range oneOf(d, 2, 2, 3, 3, 4) {
-		length := oneOf(d, d.between(7*second, 11*second), d.between(7*second, 11*second), d.between(11*second, 25*second))
+		length := s.Cluster.TTL + oneOf(d, d.between(-5*second, -second), d.between(-5*second, -second), d.between(-second, 13*second))
 		outage := oneOf[Action](d, Hang{length}, Block{length, servererr.Slow}, Block{length, servererr.Locked}, Refuse{length})
 		s.Events = append(s.Events, Event{After: d.between(6*second, 40*second), Action: outage})
 	}

@@ -202,7 +202,8 @@ func (c messagesRule) checkWorkerMessages(w Worker) {
 	}
 
 	for _, m := range c.messagesOf(w.ID) {
-		isClear := c.isCalm(w.ID, Span{m.At, m.At}) && !c.mayBeDeathLoop(w.ID, m.At)
+		isOfOutages := m.Kind == problems.InterruptedOften && c.mayBeInterrupted(m.At)
+		isClear := c.isCalm(w.ID, Span{m.At, m.At}) && !c.mayBeDeathLoop(w.ID, m.At) && !isOfOutages
 		if runs := c.runsBefore(w.ID, m.At); !m.IsRecovery && isClear && len(runs) > 0 && c.isSound(w, runs, status{at: m.At}) {
 			c.failf(w.ID, m.At, "it works, but is reported as %q", m.Kind)
 		}

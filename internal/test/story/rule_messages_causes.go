@@ -53,7 +53,7 @@ func (c messagesRule) mayEndAHang(m *Message, calls []*Message) bool {
 // tellsOfNewFailure reports whether a call may follow an open one: it is about a failure and the open call is not, or
 // it is about a run that has failed by itself and the open call is about an interrupted run.
 func (c messagesRule) tellsOfNewFailure(m, open *Message) bool {
-	isInterrupted := func(m *Message) bool { return strings.HasPrefix(m.Failure.Error, string(cron.Interrupted)) }
+	isInterrupted := func(m *Message) bool { return strings.Contains(m.Failure.Error, string(cron.Interrupted)) }
 	return m.isOfFailure() && !open.isOfFailure() || open.Kind == problems.RunFailed && isInterrupted(open) && !isInterrupted(m)
 }
 

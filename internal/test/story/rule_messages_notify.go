@@ -78,7 +78,7 @@ func (c messagesRule) checkNoCallIsLost(calls, messages []*Message) {
 		call := last(calls)
 		isHiddenByPause := call.Kind == problems.RunHangs || call.Kind == problems.TickMissed
 		mayWait := isRelapse(calls, settled.To) || isHiddenByPause && c.wasAsked(Pause, m.ID, Span{0, m.At})
-		if !call.IsRecovery && !mayWait && !c.mayDieWithItsNode(call) {
+		if isRecent := settled.contains(call.At); !call.IsRecovery && !mayWait && !isRecent && !c.mayDieWithItsNode(call) {
 			c.failf(m.ID, m.At, "--notify never hears of the recovery from %q", call.Kind)
 		}
 	}
