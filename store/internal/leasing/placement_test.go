@@ -309,3 +309,35 @@ func TestLastHolderStopsWaitingForTheHeirWhenItsOutageEnds(t *testing.T) {
 	s.advance(maxTurnWait + soon)
 	s.expect("a")
 }
+
+// The same order of reports must not let a standby overtake a last holder of higher priority.
+func TestStandbyWaitsForABetterHolderBeforeItsOutageEnds(t *testing.T) {
+	for _, holderReturns := range []bool{true, false} {
+		s := newScript(t)
+		preferred := highlander.Placement{Priority: 1}
+		a := s.startPlaced("a", preferred, 1)
+		b := s.startPlaced("b", highlander.Placement{}, 1)
+		a.loses = func(Record) bool { return true }
+		s.advance(ttl / 3)
+		b.loses = func(r Record) bool { return r.key != keyOfX }
+		s.advance(ttl/2 + time.Second)
+
+		a.Acquire(Want{ID: "x", Placement: preferred})
+		a.frozen = true
+		ended := s.records[SessionPrefix+"a-1"]
+		ended.session.Ended = true
+		s.put(ended)
+		s.advance(maxTurnWait + soon)
+		if holder := s.records[keyOfX].id.Holder; holder != ended.key {
+			t.Fatalf("%s has taken the id at once", holder)
+		}
+
+		b.loses = nil
+		want := "b"
+		if holderReturns {
+			a.frozen, a.loses, want = false, nil, "a"
+		}
+		s.advance(ttl / 2)
+		s.expect(want)
+	}
+}

@@ -111,12 +111,19 @@ func (r *recovery) defersRelease(id *idState, renewedAt Instant) bool {
 // It is normally shorter than 2 s. After an outage of three minutes or more it is 11 s, because nodes may
 // then retry only every 10 s (see RefusalPause).
 func (r *recovery) reconnectDeadline(id *idState, pausedUntil, now Instant) Instant {
+	// The watch can report the end of the holder's session just before it confirms the renewal that ends
+	// this node's outage. Until that confirmation, count from the report.
+	outageEnd := r.outageEndedAt
+	if _, isSteady := r.steadySince(now); !isSteady && r.confirmedAt != 0 {
+		outageEnd = max(outageEnd, endedAt(id.holder))
+	}
+
 	// An outage can be too short to leave a gap between renewals, but the server may still lose writes in it.
 	// Tokens only grow, so a token below the highest that this node has seen for the id reveals lost writes.
 	// Treat that as an outage too.
-	followsOutage := r.outageEndedAt != 0 || id.Token < id.topToken
+	followsOutage := outageEnd != 0 || id.Token < id.topToken
 	lag := max(r.reconnectLag, MaxWatchRetry(r.ttl))
-	until := max(pausedUntil, r.outageEndedAt).Add(lag + heirHeadStart)
+	until := max(pausedUntil, outageEnd).Add(lag + heirHeadStart)
 	if !followsOutage || now >= until {
 		return 0
 	}
