@@ -72,6 +72,7 @@ func TestReportOfAnOutageSurvivesJSON(t *testing.T) {
 		suite.Must(t, err)
 		var decoded highlander.Report
 		suite.Must(t, json.Unmarshal(text, &decoded))
+		report.Members[0].Hint = "" // it is internal, and has never been part of the JSON
 		if !reflect.DeepEqual(decoded, report) {
 			t.Errorf("the report %+v is decoded as %+v", report, decoded)
 		}
