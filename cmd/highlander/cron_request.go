@@ -10,7 +10,6 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
-	"highlander/cmd/highlander/internal/cli/runwait"
 	"highlander/cmd/highlander/internal/cli/target"
 	"highlander/cron"
 	"highlander/internal/crontab/cronline"
@@ -113,7 +112,7 @@ func (r cronRequest) command() *cobra.Command {
 		return withCluster(cmd, func(ctx context.Context, c *target.Cluster) error {
 			if waits {
 				trigger := func(ctx context.Context) error { return r.deliver(ctx, c, id) }
-				return runwait.Trigger(ctx, id, trigger, c.Inspect, cmd.OutOrStdout(), cmd.ErrOrStderr())
+				return triggerAndWait(ctx, id, trigger, c.Inspect, cmd.OutOrStdout(), cmd.ErrOrStderr())
 			}
 			if err := r.deliver(ctx, c, id); err != nil {
 				return err

@@ -34,6 +34,7 @@ var Rules = []Rule{
 	{suite.Waits, "a process is ready once it can write", func(c *checker) { readyRule{c}.check() }},
 	{suite.Waits, "status says why no process is eligible", func(c *checker) { ineligibleRule{c}.check() }},
 	{suite.Waits, sickRuleName, func(c *checker) { sickRule{c}.check() }},
+	{suite.Waits, "the wait for a triggered run ends with its outcome", func(c *checker) { triggerRule{c}.check() }},
 }
 
 // Violation is a breach of a rule.

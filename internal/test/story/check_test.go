@@ -1,6 +1,7 @@
 package story
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -57,6 +58,18 @@ var plantedFaults = []struct {
 	}},
 	{"a pause of a sound cluster", 9, "all machines work", func(j *Journal, _, _ []*Run) {
 		j.Snapshots[len(j.Snapshots)-1].Pause.Cause = "a waits for its quorum"
+	}},
+	{"a wait that ends with another run", 16, "with another run", func(j *Journal, _, job []*Run) {
+		plantWait(j, job[0]).Result.Tick = epoch.Add(job[1].Tick)
+	}},
+	{"a wait with a wrong outcome", 16, "has succeeded on", func(j *Journal, _, job []*Run) {
+		plantWait(j, job[0]).Result.Outcome = cron.Failed
+	}},
+	{"a wait that never ends", 16, "the wait goes on", func(j *Journal, _, job []*Run) {
+		plantWait(j, job[0]).To = Never
+	}},
+	{"a wait that gives up", 16, "without an outcome", func(j *Journal, _, job []*Run) {
+		plantWait(j, job[0]).Err = errors.New("no holder")
 	}},
 	{"work on a sick host", 15, "on the sick host", func(j *Journal, worker, _ []*Run) {
 		plantSickness(j, last(worker).Process.Host)
@@ -359,4 +372,11 @@ func TestEveryRuleHasAPlantedFault(t *testing.T) {
 			t.Errorf("no planted fault breaks the rule %q", rule.Name)
 		}
 	}
+}
+
+// plantWait adds a wait that has ended with the success of a run.
+func plantWait(j *Journal, r *Run) *Wait {
+	result := cron.Result{Tick: epoch.Add(r.Tick), Outcome: cron.Succeeded, Node: r.Process.Node}
+	j.Waits = append(j.Waits, &Wait{Span: r.Span, ID: r.ID, Asked: Span{r.Tick, r.From}, Result: result})
+	return last(j.Waits)
 }

@@ -192,7 +192,7 @@ func (a Request) do(w *world) {
 		case Reset:
 			return jobs.Reset(ctx, a.ID)
 		case Trigger:
-			return jobs.Trigger(ctx, a.ID)
+			return w.triggerAndWait(ctx, n, a.ID)
 		}
 		return expire(ctx, w.backend.(*memory), a.ID)
 	})

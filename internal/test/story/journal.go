@@ -48,6 +48,7 @@ type Journal struct {
 	Calls       []*Message // of --notify, if they have succeeded
 	Warnings    []*Message // the same, for warnings
 	Commands    []*Command
+	Waits       []*Wait
 	Snapshots   []Snapshot // before each event, and at the end
 	Sides       []Side
 	Sickness    *Sickness // nil unless the story has a [Sicken]
@@ -207,6 +208,15 @@ type Command struct {
 	Verb   Verb
 	ID     string
 	Target Host // Request.To
+	Err    error
+}
+
+// Wait is the wait of an operator for a triggered run, as with "highlander cron trigger --wait".
+type Wait struct {
+	Span
+	ID     string
+	Asked  Span // the trigger, which ends when the wait begins
+	Result cron.Result
 	Err    error
 }
 

@@ -31,6 +31,11 @@ const (
 	checkValidity   = 10 * time.Second
 	reportWait      = 10 * time.Second // for a report on an open run, on a server or with a quorum
 
+	// the help of "highlander cron trigger"
+	waitVacancy = 30 * time.Second
+	waitOutage  = 2 * time.Minute
+	waitLag     = 2 * time.Second // the wait polls every second
+
 	// docs/reference/embedded.md
 	giveUpTime  = 3 * time.Second  // until a node that does not answer is given up
 	lapseTime   = 4 * time.Second  // a node that lacks its quorum for this long loses its leases

@@ -10,6 +10,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
+	"highlander/internal/ops/runwait"
 )
 
 const (
@@ -107,6 +108,9 @@ func (j *Journal) lines() []line {
 	}
 	for _, c := range j.Commands {
 		add(c.To, c.ID, "%s returns %v", c.Verb, c.Err)
+	}
+	for _, w := range j.Waits {
+		add(w.To, w.ID, "the wait ends: %s, %v", runwait.Describe(w.ID, w.Result), w.Err)
 	}
 	for _, p := range j.Processes {
 		add(p.From, "", "%v starts, version %d", p, p.Version)

@@ -20,8 +20,8 @@ const (
 	maxOutputWait = 3 * time.Second
 )
 
-// follower tracks one triggered run through successive cluster reports. It does no I/O and reads no clock.
-type follower struct {
+// Follower tracks one triggered run through successive cluster reports. Only Await does I/O or reads the clock.
+type Follower struct {
 	id      string
 	key     cronline.Key  // stays the same if an edit of the crontab changes the id
 	earlier []cron.Result // the job's runs before the trigger
@@ -34,8 +34,8 @@ type follower struct {
 	answeredAt, heldAt, openAt time.Time
 }
 
-func newFollower(id string, before highlander.Report) *follower {
-	f := &follower{id: id, key: cronline.KeyOf(id, nil)}
+func newFollower(id string, before highlander.Report) *Follower {
+	f := &Follower{id: id, key: cronline.KeyOf(id, nil)}
 	for _, job := range before.IDs {
 		if job.ID == id || cronline.OriginOf(job.Checkpoint).Becomes(id) {
 			open, ended := runsOf(job)
@@ -55,7 +55,7 @@ func runsOf(job highlander.IDStatus) (open, ended []cron.Result) {
 
 // observe processes the result of Inspect, and reports whether f.run has its final result. An error means that the
 // result cannot be learned.
-func (f *follower) observe(now time.Time, report highlander.Report, err error) (isDone bool, _ error) {
+func (f *Follower) observe(now time.Time, report highlander.Report, err error) (isDone bool, _ error) {
 	if f.answeredAt.IsZero() {
 		f.answeredAt, f.heldAt, f.openAt = now, now, now
 	}
@@ -75,7 +75,7 @@ func (f *follower) observe(now time.Time, report highlander.Report, err error) (
 }
 
 // find looks for the run under the job's id, and under any other id of its crontab line.
-func (f *follower) find(now time.Time, report highlander.Report) (isDone bool, _ error) {
+func (f *Follower) find(now time.Time, report highlander.Report) (isDone bool, _ error) {
 	var pending *highlander.IDStatus
 	isListed := false
 	for _, job := range report.IDs {
@@ -104,13 +104,13 @@ func (f *follower) find(now time.Time, report highlander.Report) (isDone bool, _
 	return false, fmt.Errorf("the job was removed before a result was seen; the run was %s", f.state())
 }
 
-func (f *follower) isOwn(r cron.Result) bool {
+func (f *Follower) isOwn(r cron.Result) bool {
 	return r.Manual && r.Tick.Equal(f.tick) && r.Outcome != cron.Skipped
 }
 
 // identify sets f.tick if the holder has not told it, as a holder up to 0.9 does not. The run is then the only new
 // triggered run.
-func (f *follower) identify(runs []cron.Result) error {
+func (f *Follower) identify(runs []cron.Result) error {
 	runs = slices.DeleteFunc(runs, func(r cron.Result) bool {
 		isSame := func(other cron.Result) bool { return other.Tick.Equal(r.Tick) }
 		return !r.Manual || r.Outcome == cron.Skipped || slices.ContainsFunc(f.earlier, isSame)
@@ -127,7 +127,7 @@ func (f *follower) identify(runs []cron.Result) error {
 
 // noteResult records the result of the run, and reports whether it is complete. The output of a failure is stored
 // separately, as the id's last failure.
-func (f *follower) noteResult(now time.Time, run cron.Result, failure *highlander.Failure) bool {
+func (f *Follower) noteResult(now time.Time, run cron.Result, failure *highlander.Failure) bool {
 	f.run, f.progress = run, "it has ended"
 	if failure != nil && failure.Tick.Equal(run.Tick) {
 		f.run.Output = failure.Output
@@ -136,7 +136,7 @@ func (f *follower) noteResult(now time.Time, run cron.Result, failure *highlande
 	return !run.Outcome.IsFailure() || cronline.MeansStopped(run.Error) || now.Sub(f.openAt) >= maxOutputWait
 }
 
-func (f *follower) noteProgress(now time.Time, isHeld bool) error {
+func (f *Follower) noteProgress(now time.Time, isHeld bool) error {
 	f.openAt, f.progress = now, "the job has no holder"
 	if isHeld {
 		f.heldAt, f.progress = now, f.state()
@@ -151,7 +151,7 @@ func (f *follower) noteProgress(now time.Time, isHeld bool) error {
 }
 
 // state describes the run as it was last seen.
-func (f *follower) state() string {
+func (f *Follower) state() string {
 	switch {
 	case f.run.Attempts == 0:
 		return "queued"

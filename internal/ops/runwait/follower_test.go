@@ -95,7 +95,7 @@ func TestFollowerEndsWithTheOutcomeOfItsRun(t *testing.T) {
 	}
 }
 
-func follow(f *follower, steps []step) string {
+func follow(f *Follower, steps []step) string {
 	now := time.Unix(1e9, 0)
 	for _, s := range steps {
 		for end := now.Add(s.lasts); now.Before(end); now = now.Add(time.Second) {
@@ -103,7 +103,7 @@ func follow(f *follower, steps []step) string {
 			case err != nil:
 				return err.Error()
 			case isDone:
-				return describe(f.id, f.run)
+				return Describe(f.id, f.run)
 			}
 		}
 	}

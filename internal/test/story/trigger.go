@@ -1,0 +1,54 @@
+package story
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"highlander"
+	"highlander/cron"
+	"highlander/internal/ops/runwait"
+)
+
+// triggerAndWait triggers a job through n. An operator then waits for the run, while the story goes on.
+func (w *world) triggerAndWait(ctx context.Context, n node, id string) error {
+	from := now()
+	trigger := func(ctx context.Context) error { return cron.NewClient(n).Trigger(ctx, id) }
+	follower, err := runwait.Trigger(ctx, id, trigger, n.Inspect)
+	if err != nil {
+		return err
+	}
+
+	wait := &Wait{Span: Span{now(), Never}, ID: id, Asked: Span{from, now()}}
+	w.record(func(j *Journal) { j.Waits = append(j.Waits, wait) })
+	w.running.Go(func() {
+		inspect, done := w.inspector()
+		defer done()
+		result, err := follower.Await(w.ctx, inspect, func(string) {})
+		w.record(func(*Journal) { wait.To, wait.Result, wait.Err = now(), result, err })
+	})
+	return nil
+}
+
+// inspector inspects the cluster as the command does: through one connection to a server, or through any node of an
+// embedded cluster.
+func (w *world) inspector() (inspect runwait.Inspect, done func()) {
+	e, isEmbedded := w.backend.(*embedded)
+	if !isEmbedded {
+		n, done := w.backend.operator()
+		return func(ctx context.Context) (highlander.Report, error) { return inspectInTime(ctx, n) }, done
+	}
+	return func(ctx context.Context) (highlander.Report, error) {
+		if nodes := e.steadyNodes(); len(nodes) > 0 {
+			return inspectInTime(ctx, nodes[rand.N(len(nodes))])
+		}
+		return highlander.Report{}, errors.New("no node answers")
+	}, func() {}
+}
+
+func inspectInTime(ctx context.Context, n node) (highlander.Report, error) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	return n.Inspect(ctx)
+}
