@@ -20,8 +20,9 @@ const minAbsence = time.Second
 // only the last renewal of each session. So each node publishes since when its own connection has been steady.
 // A node has dropped out if another node, its witness, has been steady throughout its outage, and has renewed in it.
 //
-// A node with the same or a shorter TTL renews so often that being steady proves this. A node with a longer TTL could
-// sleep through a stall of the server. So it is a witness only by its [testimony].
+// Being steady proves this if the witness renews often enough: its TTL is at most that of this node, or at most 1.5
+// times the length of the outage. A node with a longer TTL could sleep through a stall of the server. So it is a
+// witness only by its [testimony], which releases up to 0.9 do not give.
 type connection struct {
 	ttl      time.Duration
 	dropouts placement.Dropouts[Instant]
@@ -113,7 +114,8 @@ func (c *connection) noteOutage(renewedAt Instant, sessions *sessionTable, self 
 func (c *connection) seekWitness(now Instant) (hasEndedWait bool) {
 	for s, outage := range c.unwitnessed {
 		isSteady := s.Steady != 0 && s.Steady <= outage.from
-		hasRenewedThroughout := ttlOf(s.sessionValue) <= c.ttl && int64(s.Beat) >= outage.to
+		length := time.Duration(outage.to-outage.from) * time.Millisecond
+		hasRenewedThroughout := ttlOf(s.sessionValue) <= max(c.ttl, length*3/2) && int64(s.Beat) >= outage.to
 		hasTestified := c.ownOutage.from <= int64(s.Witnessed) && int64(s.Witnessed) <= c.ownOutage.to // also for a sibling on this host
 		switch {
 		case isSteady && (hasRenewedThroughout || hasTestified):

@@ -78,3 +78,21 @@ func TestTestimonyCountsOnlyBeforeALeaseCanEnd(t *testing.T) {
 		}
 	}
 }
+
+// A node of release 0.9 gives no testimony.
+func TestLongOutageNeedsNoTestimony(t *testing.T) {
+	const otherTTL = 30 * time.Second
+	for length, want := range map[time.Duration]bool{19 * time.Second: false, 20 * time.Second: true} {
+		sessions := newSessionTable(Config{TTL: ttl})
+		self, other := sessions.get(SessionPrefix+"self-1", 0), sessions.get(SessionPrefix+"other-1", 0)
+		self.Beat, other.Beat, other.Steady, other.TTL = 100_000, 100_000, 1, otherTTL.Milliseconds()
+
+		c := connection{ttl: ttl}
+		c.noteOutage(0, &sessions, self, Instant(length))
+		other.Beat += uint64(length.Milliseconds())
+		c.seekWitness(Instant(length))
+		if got := c.dropouts.IsRecent(Instant(length)); got != want {
+			t.Errorf("an outage of %v counts: %t, want %t", length, got, want)
+		}
+	}
+}
