@@ -15,7 +15,7 @@ func TestCrontabLeavesAHostWithoutItsMountAndIsReset(t *testing.T) {
 	d := deployEmbedded(t)
 	deploy := func(host string) (_ *process, mount string) {
 		mount = writeFile(t, "mount", "", 0o600)
-		file := writeFile(t, "shop", "# id: payout\n0 0 29 2 * test -e \"$MOUNT\"\n", 0o600)
+		file := writeFile(t, "shop", "# id: payout\n0 0 29 2 * rm \"$MOUNT\"; exit 1\n", 0o600) // the mount goes during the run
 		p := prepare(t, "cron", "--cluster", d.url(host), "--id", "shop", "--file", file, "--only-if", `test -e "$MOUNT"`)
 		p.cmd.Env = append(p.cmd.Env, "MOUNT="+mount)
 		p.start()
@@ -27,7 +27,6 @@ func TestCrontabLeavesAHostWithoutItsMountAndIsReset(t *testing.T) {
 	b, _ := deploy("b")
 	b.stderr.next("waiting for the lease")
 
-	must(t, os.Remove(mount))
 	ask("trigger", "shop/payout")
 	a.stderr.next("eligibility check failed")
 	b.stderr.next("the crontab is active")
