@@ -271,7 +271,18 @@ func (h *holder) step(ctx context.Context, message string) error {
 // own run is still in progress. A job also handles no ticks while its crontab forbids it, for
 // example because the job was removed from the file.
 func (h *holder) mayAdvance(ctx context.Context) bool {
-	return h.takesTicks || ctx.Err() != nil && h.isRunning() && !h.awaitsReport() && !h.plan.Overlap
+	return h.takesTicks || ctx.Err() != nil && h.skipsTicks()
+}
+
+// skipsTicks reports whether a run of this holder keeps any further tick from starting.
+func (h *holder) skipsTicks() bool { return h.isRunning() && !h.awaitsReport() && !h.plan.Overlap }
+
+// isHeldBack reports whether the job has to leave its ticks and retries due, because the node fails
+// the crontab's eligibility check. A job that would start nothing goes on: it records the ticks
+// that its run skips, or drops the attempt that its pause has canceled.
+func (h *holder) isHeldBack() bool {
+	isTriggered := h.awaitsRetry() && h.Run.Manual && h.Run.Attempts == 0 // such a run ignores a pause
+	return h.suspended && !h.skipsTicks() && (!h.Paused || isTriggered)
 }
 
 // isWaiting reports whether the job is waiting in its crontab's queue to start a run.
@@ -279,7 +290,7 @@ func (h *holder) isWaiting() bool { return h.takesTicks && !h.suspended && h.que
 
 func (h *holder) advanceNow(ctx context.Context) {
 	h.takesTicks = h.takesTicks && ctx.Err() == nil
-	if now := wallClock(); h.mayAdvance(ctx) && !h.suspended {
+	if now := wallClock(); h.mayAdvance(ctx) && !h.isHeldBack() {
 		h.reportClock(now)
 		h.advance(now)
 	}
@@ -347,7 +358,7 @@ func (h *holder) leaveAttemptToNextHolder(ctx context.Context) error {
 // that message, or "".
 func (h *holder) wait(ctx context.Context) (message string) {
 	now, sleep := wallClock(), clockCheckInterval
-	if at := h.wakeAt(now); !at.IsZero() && h.mayAdvance(ctx) && !h.suspended {
+	if at := h.wakeAt(now); !at.IsZero() && h.mayAdvance(ctx) && !h.isHeldBack() {
 		sleep = min(sleep, at.Sub(now))
 	}
 	if len(h.savedEnds) > 0 {

@@ -36,7 +36,7 @@ if a run is in progress and runs may not overlap. If the holder is at its
 
 With --wait, it follows that run through its queue and its retries, prints the
 outcome, and exits with 0 only after a success. Ctrl-C ends only the wait. It gives
-up after 2 minutes without an answer, or 30 seconds without a holder.`,
+up after 2 minutes without an answer, or 30 seconds without a node that can run it.`,
 		send: (*cron.Client).Trigger,
 		done: "was triggered",
 	}, {

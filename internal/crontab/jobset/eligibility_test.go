@@ -56,7 +56,7 @@ func TestNoRunStartsWhileTheCheckFails(t *testing.T) {
 		w.serve("b", hourly("x", 0), hourly("y", 0))
 		w.until("1h59m59s")
 		a.isBroken.Store(true)
-		w.until("2h0m2s")
+		w.until("2h0m7s")
 		w.expectStarts("x@01:00/a x@02:00/b y@01:00/a y@02:00/b")
 
 		report, err := w.operator.Inspect(t.Context())
@@ -240,7 +240,7 @@ func TestRebootLineThatHasEndedHoldsUpNoMove(t *testing.T) {
 			a.isBroken.Store(broken == &a)
 			b.isBroken.Store(broken == &b)
 		}
-		w.until("3m1s")
+		w.until("3m7s")
 		w.expectStarts("once@00:00/a once@00:01/b once@00:02/a once@00:03/b x@00:01/b x@00:02/a x@00:03/b")
 	})
 }
@@ -259,7 +259,69 @@ func TestBackgroundProcessHoldsUpNoMove(t *testing.T) {
 		w.serve("b", jobs...)
 		w.until("30m")
 		a.isBroken.Store(true)
-		w.until("1h0m2s")
+		w.until("1h0m21s") // the late tick waits for the other job, whose lease is still on a
 		w.expectStarts("server@00:01/a x@01:00/b")
+	})
+}
+
+func TestBriefFailureOfTheCheckMovesNothing(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var a host
+		jobs := []Job{scheduled("@reboot", hourly("daemon", 24*time.Hour)), hourly("x", 0)}
+		w.serveSet("a", a.config(), jobs...)
+		w.serve("b", jobs...)
+		w.until("59m59s")
+		a.isBroken.Store(true)
+		w.until("1h0m3.5s")
+		a.isBroken.Store(false)
+		w.until("1h0m4.5s")
+		w.expectStarts("daemon@00:00/a x@01:00/a")
+	})
+}
+
+func TestLoneNodeKeepsTheCrontabUntilAStandbyComes(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var a host
+		jobs := []Job{scheduled("@reboot", hourly("once", 0)), hourly("x", 0), hourly("paused", 0)}
+		w.serveSet("a", a.config(), jobs...)
+		w.until("59m")
+		a.isBroken.Store(true)
+		w.until("1h1m")
+		must(t, w.client.Pause(t.Context(), "shop/paused"))
+		must(t, w.client.Resume(t.Context(), "shop/paused"))
+		a.isBroken.Store(false)
+		w.until("1h2m")
+		w.expectStarts("once@00:00/a x@01:00/a")
+
+		a.isBroken.Store(true)
+		w.until("2h30m")
+		w.serve("b", jobs...)
+		w.until("2h31m")
+		w.expectStarts("once@00:00/a once@02:30/b paused@02:00/b x@01:00/a x@02:00/b")
+	})
+}
+
+// The skipped ticks let status say which run hangs, and so holds up the move.
+func TestRunRecordsSkippedTicksWhileTheCheckFails(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var a host
+		w.serveSet("a", a.config(), hourly("hangs", 24*time.Hour), scheduled("30 * * * *", hourly("x", 0)))
+		w.until("1h1m")
+		a.isBroken.Store(true)
+		w.until("4h1m")
+		if counts := w.status("shop/hangs").Counts; counts != (cron.Counts{Skipped: 3}) {
+			t.Errorf("the counts are %+v", counts)
+		}
+	})
+}
+
+func TestShortQueuedRunsShareASlowCheck(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a := host{takes: 2 * time.Second}
+		w.maxRuns = 1
+		const runTime = 1500 * time.Millisecond
+		w.serveSet("a", a.config(), hourly("x", runTime), hourly("y", runTime), hourly("z", runTime))
+		w.until("1h0m6s")
+		w.expectStarts("x@01:00/a y@01:00/a z@01:00/a")
 	})
 }

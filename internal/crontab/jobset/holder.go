@@ -101,6 +101,7 @@ type nameHolder struct {
 	messages  <-chan string
 
 	checkInterval time.Duration    // between two failing eligibility checks
+	failingSince  time.Time        // zero unless this holder has published a failed check
 	recheckAt     <-chan time.Time // nil unless this holder has published a failed check
 
 	saved      joinedJobs           // the jobs that the crontab's checkpoint lists

@@ -11,10 +11,14 @@ import (
 )
 
 const (
-	// A passed check counts for the runs that were due when it ended, while they start at most maxStartGap apart, and for
-	// no longer than checkValidity. So a burst shares one check, but a run that has waited for another gets its own.
+	// A passed check counts for the runs that were due when it ended, but for no longer than checkValidity. It also stops
+	// counting when no run has started for maxStartGap, or for the duration of the check if that is longer. So a burst
+	// shares one check, but a run that has waited for a long run gets its own.
 	maxStartGap   = time.Second
 	checkValidity = 10 * time.Second
+
+	// checkGrace is how long the check must keep failing before the crontab moves. It is repeated every second meanwhile.
+	checkGrace = 5 * time.Second
 
 	// stopProgramsInterval is the minimum time between two moves away from one node that stop its long-lived programs.
 	stopProgramsInterval = 10 * time.Minute
@@ -34,16 +38,17 @@ type nodeCheck struct {
 
 type checkPass struct {
 	at     time.Time
+	took   time.Duration
 	usedAt time.Time // guarded by nodeCheck.running
 }
 
-func newPass() *checkPass { return &checkPass{time.Now(), time.Now()} }
+func newPass(took time.Duration) *checkPass { return &checkPass{time.Now(), took, time.Now()} }
 
 // passesFor reports whether an attempt that has been due since the given time may start.
 func (c *nodeCheck) passesFor(due time.Time) bool {
 	defer c.lock()()
 	pass := c.lastPass.Load()
-	if pass != nil && !pass.at.Before(due) && time.Since(pass.at) < checkValidity && time.Since(pass.usedAt) < maxStartGap {
+	if pass != nil && !pass.at.Before(due) && time.Since(pass.at) < checkValidity && time.Since(pass.usedAt) < max(maxStartGap, pass.took) {
 		pass.usedAt = time.Now()
 		return true
 	}
@@ -66,12 +71,12 @@ func (c *nodeCheck) lock() (unlock func()) {
 
 func (c *nodeCheck) runLocked() error {
 	c.lastPass.Store(nil)
-	err := context.Cause(c.ctx)
+	began, err := time.Now(), context.Cause(c.ctx)
 	if err == nil {
 		err = c.check(c.ctx)
 	}
 	if c.isFailing.Store(err != nil); err == nil {
-		c.lastPass.Store(newPass())
+		c.lastPass.Store(newPass(time.Since(began)))
 	}
 	return err
 }
@@ -80,7 +85,7 @@ func (c *nodeCheck) runLocked() error {
 func (h *nameHolder) startChecks(ctx context.Context, check func(context.Context) error) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	h.check = &nodeCheck{ctx: ctx, check: check, failed: h.failed, running: make(chan struct{}, 1)}
-	h.check.lastPass.Store(newPass()) // the singleton's check at the take-over
+	h.check.lastPass.Store(newPass(0)) // the singleton's check at the take-over
 	return func() {
 		cancel()
 		_ = h.check.repeat() // it only waits for the lock
@@ -91,44 +96,43 @@ func (h *nameHolder) startChecks(ctx context.Context, check func(context.Context
 // recheck repeats the check after a failed attempt or a failed check. It returns the check's error if the crontab
 // should leave this node.
 //
-// The crontab leaves only if the check has failed twice in a row, the second time without any run in progress. So no run
-// is cut short, and neither a single glitch nor a run that makes the check fail costs a hand-over.
+// The crontab leaves only for a standby, after checkGrace, and if the last check has failed without any run in progress.
+// So no run is cut short, and neither a glitch nor a run that makes the check fail costs a hand-over.
 func (h *nameHolder) recheck(ctx context.Context) error {
-	hadFailed, wasIdle := h.check.isFailing.Load(), !h.queue.hasRuns()
+	wasIdle := !h.queue.hasRuns()
 	err := h.check.repeat()
 	if err == nil {
-		h.recheckAt = nil
+		h.recheckAt, h.failingSince = nil, time.Time{}
 		hooks.SetIneligible(h.set.cluster, h.set.Name, nil)
 		for _, l := range h.lines {
 			notify(l.changed)
 		}
 		return nil
 	}
-	if !hadFailed {
-		notify(h.failed)
-		return nil
-	}
-	if wasIdle && !h.queue.hasRuns() && h.mayStopPrograms(ctx) {
-		return err
-	}
 
-	if h.recheckAt == nil && ctx.Err() == nil { // only the first error is published, because each new text costs a write
+	if h.failingSince.IsZero() && ctx.Err() == nil { // only the first error is published, because each new text costs a write
+		h.failingSince = time.Now()
 		h.log.Warn("eligibility check failed, starting no runs until it passes or the crontab has moved", "error", err)
 		hooks.SetIneligible(h.set.cluster, h.set.Name, errors.Unwrap(err))
 	}
 	h.recheckAt = time.After(h.checkInterval)
+	if time.Since(h.failingSince) < checkGrace {
+		h.recheckAt = time.After(min(h.checkInterval, time.Second))
+	} else if wasIdle && !h.queue.hasRuns() && h.anotherNodeWaits(ctx) && h.mayStopPrograms() {
+		return err
+	}
 	return nil
 }
 
 // mayStopPrograms reports whether the crontab may leave this node, which stops its @reboot programs and the background
 // processes of its runs. Those may never end, so the move does not wait for them. But they may themselves make the check
 // fail, and would then be restarted on one node after the other.
-func (h *nameHolder) mayStopPrograms(ctx context.Context) bool {
+func (h *nameHolder) mayStopPrograms() bool {
 	isRunningReboot := func(job Job) bool { return job.schedule.OpenEnded && h.isBusy(job.ID) }
 	if !h.isPinned() && !slices.ContainsFunc(h.jobs, isRunningReboot) {
 		return true
 	}
-	if time.Since(h.set.stoppedProgramsAt) < stopProgramsInterval || !h.anotherNodeWaits(ctx) {
+	if time.Since(h.set.stoppedProgramsAt) < stopProgramsInterval {
 		return false
 	}
 	h.set.stoppedProgramsAt = time.Now()

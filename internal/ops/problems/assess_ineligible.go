@@ -57,7 +57,7 @@ func WhyIneligible(members []highlander.Member, id string) string {
 }
 
 // failsOnHolder reports whether the holder of an id fails the check. Only the holder of a crontab says so, while it
-// waits for its runs to end.
+// waits for a standby, or for its runs to end.
 func (c failedChecks) failsOnHolder(id highlander.IDStatus) bool {
 	return id.Holder.Node != "" && slices.Contains(c[id.ID].nodes, id.Holder.Node)
 }
@@ -67,7 +67,11 @@ func (c failedChecks) holderProblem(id highlander.IDStatus) Problem {
 	if !c.failsOnHolder(id) || !jobset.IsCrontab(id.Checkpoint) {
 		return Problem{}
 	}
-	return Problem{Kind: Stuck, Detail: fmt.Sprintf("on %s, which starts no runs, as %s", Host(id.Holder.Node), c[id.ID])}
+	waits := "has no standby"
+	if id.Holder.Next != "" {
+		waits = "hands over when its runs have ended"
+	}
+	return Problem{Kind: Stuck, Detail: fmt.Sprintf("on %s, which starts no runs and %s, as %s", Host(id.Holder.Node), waits, c[id.ID])}
 }
 
 // explain adds the failed checks to the problem of an id that lacks a holder or a standby, because they are why

@@ -1,6 +1,7 @@
 package runwait
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -31,7 +32,9 @@ type Follower struct {
 	progress string      // what the wait is for
 
 	// When the last report with each of these properties was seen.
-	answeredAt, heldAt, openAt time.Time
+	answeredAt, heldAt time.Time
+
+	endedAt time.Time // when the result was first seen
 }
 
 func newFollower(id string, before highlander.Report) *Follower {
@@ -57,7 +60,7 @@ func runsOf(job highlander.IDStatus) (open, ended []cron.Result) {
 // result cannot be learned.
 func (f *Follower) observe(now time.Time, report highlander.Report, err error) (isDone bool, _ error) {
 	if f.answeredAt.IsZero() {
-		f.answeredAt, f.heldAt, f.openAt = now, now, now
+		f.answeredAt, f.heldAt = now, now
 	}
 	if err == nil {
 		if isDone, err = f.find(now, report); isDone || report.Pause.Cause == "" {
@@ -97,11 +100,17 @@ func (f *Follower) find(now time.Time, report highlander.Report) (isDone bool, _
 
 	switch {
 	case pending != nil:
-		return false, f.noteProgress(now, pending.Holder.Node != "")
+		return false, f.noteProgress(now, pending.Holder.Node != "" && (f.run.Outcome == "" || !startsNoRuns(*pending, report.Members)))
 	case isListed:
 		return false, errors.New("the job's history no longer has the run, so its outcome is unknown")
 	}
 	return false, fmt.Errorf("the job was removed before a result was seen; the run was %s", f.state())
+}
+
+// startsNoRuns reports whether the holder of a job fails the eligibility check of the job's crontab.
+func startsNoRuns(job highlander.IDStatus, members []highlander.Member) bool {
+	others := func(m highlander.Member) bool { return m.Node != job.Holder.Node }
+	return problems.WhyIneligible(slices.DeleteFunc(slices.Clone(members), others), cronline.OriginOf(job.Checkpoint).Crontab) != ""
 }
 
 func (f *Follower) isOwn(r cron.Result) bool {
@@ -128,16 +137,16 @@ func (f *Follower) identify(runs []cron.Result) error {
 // noteResult records the result of the run, and reports whether it is complete. The output of a failure is stored
 // separately, as the id's last failure.
 func (f *Follower) noteResult(now time.Time, run cron.Result, failure *highlander.Failure) bool {
-	f.run, f.progress = run, "it has ended"
+	f.run, f.progress, f.endedAt = run, "it has ended", cmp.Or(f.endedAt, now)
 	if failure != nil && failure.Tick.Equal(run.Tick) {
 		f.run.Output = failure.Output
 		return true
 	}
-	return !run.Outcome.IsFailure() || cronline.MeansStopped(run.Error) || now.Sub(f.openAt) >= maxOutputWait
+	return !run.Outcome.IsFailure() || cronline.MeansStopped(run.Error) || now.Sub(f.endedAt) >= maxOutputWait
 }
 
 func (f *Follower) noteProgress(now time.Time, isHeld bool) error {
-	f.openAt, f.progress = now, "the job has no holder"
+	f.progress = "no node can run the job"
 	if isHeld {
 		f.heldAt, f.progress = now, f.state()
 	}
@@ -147,7 +156,7 @@ func (f *Follower) noteProgress(now time.Time, isHeld bool) error {
 	if f.run.Outcome == "" {
 		return fmt.Errorf("the run has no result, as %s is gone and no other node has taken over", problems.Host(f.run.Node))
 	}
-	return fmt.Errorf(`the job has no holder, see "highlander status"; the run is %s, and starts when a node takes over`, f.state())
+	return fmt.Errorf(`no node can run the job, see "highlander status"; the run is %s, and starts when one can`, f.state())
 }
 
 // state describes the run as it was last seen.

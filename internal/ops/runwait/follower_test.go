@@ -45,6 +45,14 @@ func (s step) with(change func(*highlander.IDStatus)) step {
 	return s
 }
 
+// failingCheck puts the job into a crontab whose holder fails its eligibility check for a minute.
+func (s step) failingCheck() step {
+	s.report.Members = []highlander.Member{{Node: "a#1", Hint: "ineligible=no+mount%0Ashop"}}
+	return s.lasting(time.Minute).with(func(id *highlander.IDStatus) {
+		id.Checkpoint = fmt.Appendf(nil, `{"origin":{"crontab":"shop"},%s`, id.Checkpoint[1:])
+	})
+}
+
 func (s step) lasting(d time.Duration) step {
 	s.lasts = d
 	return s
@@ -64,6 +72,7 @@ func TestFollowerEndsWithTheOutcomeOfItsRun(t *testing.T) {
 	lockedServer := job(running).with(vacate).lasting(time.Minute)
 	lockedServer.report.Pause.Cause = "the server is locked"
 	const success = "sync succeeded on b after 20ms, in attempt 2"
+	const noNode = `no node can run the job, see "highlander status"; the run is queued, and starts when one can`
 
 	for name, c := range map[string]struct {
 		isOldHolder bool
@@ -76,7 +85,10 @@ func TestFollowerEndsWithTheOutcomeOfItsRun(t *testing.T) {
 		"the output never comes":  {false, []step{job("", failed)}, "sync failed on a after 1.5s: exit 3"},
 		"a take-over":             {false, []step{job(running).with(vacate), job("", interrupted)}, "sync interrupted on a: the node died"},
 		"no take-over":            {false, []step{job(running).with(vacate).lasting(time.Minute)}, "the run has no result, as a is gone and no other node has taken over"},
-		"no eligible node":        {false, []step{job(queued).with(vacate).lasting(time.Minute)}, `the job has no holder, see "highlander status"; the run is queued, and starts when a node takes over`},
+		"no eligible node":        {false, []step{job(queued).with(vacate).lasting(time.Minute)}, noNode},
+		"a failing check":         {false, []step{job(queued).failingCheck()}, noNode},
+		"a check fails meanwhile": {false, []step{job(running).failingCheck(), job("", retried)}, success},
+		"output after an outage":  {false, []step{job(running), outage, job("", failed).lasting(2 * time.Second), job("", failed).with(addOutput)}, "sync failed on a after 1.5s: exit 3\nno such table"},
 		"a short outage":          {false, []step{job(running), outage, job(running).with(vacate), lockedServer, job("", retried)}, success},
 		"a long outage":           {false, []step{job(running), outage.lasting(time.Hour)}, "gave up after 2m0s, and the run may go on: refused"},
 		"stopped in the queue":    {false, []step{job(queued), job("", missed)}, "sync has not started: the run was stopped in the queue, or the next tick has replaced it"},

@@ -29,6 +29,7 @@ const (
 	maxReruns       = 3
 	failedTickLimit = 3
 	checkValidity   = 10 * time.Second
+	checkGrace      = 5 * time.Second  // until a crontab leaves a host that fails its check
 	reportWait      = 10 * time.Second // for a report on an open run, on a server or with a quorum
 
 	// the help of "highlander cron trigger"

@@ -87,7 +87,11 @@ func (c *crontabRule) checkLineTicks(line Line) {
 		available = available.without(c.heldBackBy(line, u))
 	}
 	for tick := line.tickAfter(available.deadline(0)); tick < c.Quiet.To; tick += line.Every {
-		due := Span{tick, c.turnOf(line, tick, available.deadline(tick), available)}
+		ready := available.deadline(tick)
+		if line.NeedsMount && slices.ContainsFunc(c.Unmounts, func(u Unmounted) bool { return u.extended(checkGrace).overlaps(Span{tick, ready}) }) {
+			ready = available.deadline(ready + checkGrace)
+		}
+		due := Span{tick, c.turnOf(line, tick, ready, available)}
 		started := slices.ContainsFunc(c.runs[line.ID], func(r *Run) bool { return r.Tick == tick && r.From <= due.To })
 		superseded := due.To >= tick+line.Every
 		mayPass := superseded || c.lineWasBusy(line, due) || c.lineMayBePaused(line, due) || c.mayBeEditedInQueue(line, due)

@@ -66,7 +66,7 @@ func TestCrontabStartsNoRunWhileItsCheckFails(t *testing.T) {
 
 	must(t, os.Remove(dir))
 	p := start(t, "cron", "trigger", "--wait", "shop/sync", "--cluster", url)
-	awaitOutput(t, []string{"status", "--cluster", url}, 0, "Work is not being done", "shop: stuck, on a, which starts no runs, as the eligibility check fails", dir)
+	awaitOutput(t, []string{"status", "--cluster", url}, 0, "Work is not being done", "shop: stuck, on a, which starts no runs and has no standby, as the eligibility check fails", dir)
 	if node.stderr.count("run started") != 1 || node.stderr.count("run did not succeed") > 0 {
 		t.Errorf("a run was started or stopped:\n%s", node.stderr.all())
 	}
