@@ -81,7 +81,7 @@ func endsOpen(messages []*Message) bool {
 // isWatched reports whether one process has served, and has been in touch with the cluster, during a span.
 func (c messagesRule) isWatched(id string, during Span) bool {
 	stays := func(p *Process) bool { return c.connected(p).covers(during) }
-	changes := func(p *Process) bool { return during.contains(p.Stopping) }
+	changes := func(p *Process) bool { return during.contains(p.Stopping) || during.contains(p.To) } // it reports while it drains
 	return slices.ContainsFunc(c.Processes, stays) && !slices.ContainsFunc(c.Processes, changes) && c.isCalm(id, during)
 }
 
