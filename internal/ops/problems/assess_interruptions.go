@@ -12,9 +12,6 @@ import (
 	"highlander/internal/hooks"
 )
 
-// ReconnectTime is how long after an outage the nodes need to reconnect, and to publish whether they have shared it.
-const ReconnectTime = 4 * time.Second
-
 const (
 	// interruptionGap is the longest time between two interruptions of one series. A series is shown for as long
 	// after its last interruption, so the problem does not come and go with a link that flaps.
@@ -97,13 +94,14 @@ func wasConnectedAt(node string, members []highlander.Member, t time.Time) bool 
 }
 
 // wasServerAway reports whether an outage of the server has caused a loss. Another host must have got the server back
-// between that loss and the current lease. So must the node of the loss, if it has the id again. Otherwise that
-// node may be gone, or rest without having published its return.
+// since that loss. So must the node of the loss, if it has the id again. Otherwise that node may be gone, or rest
+// without having published its return.
+//
+// A node publishes only its latest return. So a later outage of the server counts too, even after a fault of the host.
 func wasServerAway(loss highlander.LeaseEnd, holder highlander.Holder, members []highlander.Member) bool {
 	isShared := false
 	for _, m := range members {
-		at := hooks.ServerReturnIn(m.Hint)
-		wasAway := at.After(loss.Time.Add(-leaseEndDelay)) && at.Before(holder.Since.Add(ReconnectTime))
+		wasAway := hooks.ServerReturnIn(m.Hint).After(loss.Time.Add(-leaseEndDelay))
 		if m.Node == loss.Node && m.Node == holder.Node && !wasAway {
 			return false
 		}

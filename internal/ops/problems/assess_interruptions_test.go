@@ -85,9 +85,9 @@ func TestInterruptions(t *testing.T) {
 			resumed("a#1", "a#2", onA(cut, 0, -1, -2)...),
 			"keeps being interrupted since 2027-03-01 03:10:00 UTC, last on a, which could not reach the server",
 		},
-		"a bad host, and then a stall of the server": {
+		"a later outage has replaced the return from the last one": {
 			resumed("later#1", "c#1", onA(cut, 0, -1)...),
-			"interrupted repeatedly at 2027-03-01 03:12:00 UTC, last on a, which could not reach the server; now on later",
+			"",
 		},
 		"two bad links, and a witness": {
 			resumed("witnessed#1", "shared#1", ended(0, "witnessed#1", cut), ended(-1, "witnessed#1", cut), ended(-2, "witnessed#1", cut)),
