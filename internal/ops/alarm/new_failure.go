@@ -1,6 +1,7 @@
 package alarm
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -37,10 +38,9 @@ func (n *notification) unreportedFailure(id highlander.IDStatus) (at time.Time) 
 	if n.Kind != problems.RunFailed || id.Failure == nil || id.Failure.InRow == 0 {
 		return time.Time{}
 	}
-	job, _ := cron.DecodeStatus(id.Checkpoint)
-	failures := slices.DeleteFunc(job.Results, func(r cron.Result) bool { return !r.Outcome.IsFailure() || r.Tick.After(id.Failure.Tick) })
-	for i, run := range failures { // the newest first
-		isReported, isOwn := endOf(run).Unix() <= n.Sent, run.Outcome != cron.Interrupted
+	reportedUntil := cmp.Or(n.LastRunEnd, time.Unix(n.Sent+1, 0).UnixMilli())
+	for i, run := range failedRuns(id) {
+		isReported, isOwn := endOf(run).UnixMilli() <= reportedUntil, run.Outcome != cron.Interrupted
 		switch beginsSeries := i+1 >= id.Failure.InRow; {
 		case isOwn && isReported:
 			return time.Time{}
@@ -51,6 +51,24 @@ func (n *notification) unreportedFailure(id highlander.IDStatus) (at time.Time) 
 		}
 	}
 	return time.Time{}
+}
+
+// lastRunEnd returns the value for n.LastRunEnd after a message that was built from the latest cluster report.
+func (t *tracker) lastRunEnd(n *notification) (end int64) {
+	for _, k := range n.Keys {
+		for _, run := range failedRuns(t.statusByKey[k]) {
+			end = max(end, endOf(run).UnixMilli())
+		}
+	}
+	return end
+}
+
+// failedRuns returns the runs of a job that have not succeeded, up to the last failure of its id. The newest is first.
+func failedRuns(id highlander.IDStatus) []cron.Result {
+	job, _ := cron.DecodeStatus(id.Checkpoint)
+	return slices.DeleteFunc(job.Results, func(r cron.Result) bool {
+		return !r.Outcome.IsFailure() || id.Failure == nil || r.Tick.After(id.Failure.Tick)
+	})
 }
 
 func endOf(run cron.Result) time.Time { return run.Started.Add(run.Duration) }

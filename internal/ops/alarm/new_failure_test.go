@@ -178,3 +178,13 @@ func TestInterruptionAmongKnownFailuresCausesNoMessage(t *testing.T) {
 	p.setRuns("sync", pastRun{cron.Failed, 1, 1}, pastRun{cron.Interrupted, 61, 0}, pastRun{cron.Failed, 62, 1})
 	p.expect(time.Minute)
 }
+
+func TestRunThatFailsWhileTheMessageIsSentIsNotHidden(t *testing.T) {
+	p := newPager(t, "sync")
+	p.setRuns("sync", pastRun{cron.Interrupted, 10, 1})
+	p.expect(time.Minute, "sync: last run failed")
+
+	p.setRuns("sync", pastRun{cron.Failed, 65, 1}, pastRun{cron.Interrupted, 70, 1})
+	p.expect(time.Minute, "sync: last run failed")
+	p.expect(time.Minute)
+}

@@ -45,6 +45,10 @@ type notification struct {
 	Sent              int64 `json:"sent,omitempty"` // when --notify last succeeded, in Unix seconds; 0 if never
 	RecoveryNotBefore int64 `json:"hold,omitempty"` // delays the recovery of a job that failed again; in Unix seconds
 
+	// LastRunEnd is when the newest failed run ended that the last message knew of, in Unix milliseconds. A run can
+	// fail between the cluster report and the message, so Sent does not show this. Releases up to 0.9 drop it.
+	LastRunEnd int64 `json:"run_end,omitempty"`
+
 	// isLocal is true if only this node knows of the problem, because it could not be saved, as during an
 	// outage. This node sends a local notification even without the reporter lease. All other notifications are
 	// sent only by the holder of that lease. The notification of a failure (see isFailure) does not begin as
@@ -237,6 +241,9 @@ func (t *tracker) observeCall(now time.Time, n *notification, m Message, err err
 	default:
 		if t.isRelapse(n) {
 			n.RecoveryNotBefore = now.Add(relapseTime).Unix()
+		}
+		if n.Kind == problems.RunFailed {
+			n.LastRunEnd = t.lastRunEnd(n)
 		}
 		n.Sent, n.pauses, n.failures = now.Unix(), nil, 0
 	}
