@@ -39,7 +39,9 @@ func (n *notification) unreportedFailure(id highlander.IDStatus) (at time.Time) 
 		return time.Time{}
 	}
 	reportedUntil := cmp.Or(n.LastRunEnd, time.Unix(n.Sent+1, 0).UnixMilli())
-	for i, run := range failedRuns(id) {
+	job, _ := cron.DecodeStatus(id.Checkpoint)
+	failures := slices.DeleteFunc(job.Results, func(r cron.Result) bool { return !r.Outcome.IsFailure() || r.Tick.After(id.Failure.Tick) })
+	for i, run := range failures { // the newest first
 		isReported, isOwn := endOf(run).UnixMilli() <= reportedUntil, run.Outcome != cron.Interrupted
 		switch beginsSeries := i+1 >= id.Failure.InRow; {
 		case isOwn && isReported:
@@ -56,19 +58,15 @@ func (n *notification) unreportedFailure(id highlander.IDStatus) (at time.Time) 
 // lastRunEnd returns the value for n.LastRunEnd after a message that was built from the latest cluster report.
 func (t *tracker) lastRunEnd(n *notification) (end int64) {
 	for _, k := range n.Keys {
-		for _, run := range failedRuns(t.statusByKey[k]) {
+		job, _ := cron.DecodeStatus(t.statusByKey[k].Checkpoint)
+		for _, run := range slices.DeleteFunc(job.Results, func(r cron.Result) bool { return !r.Outcome.IsFailure() }) {
 			end = max(end, endOf(run).UnixMilli())
+		}
+		if s, _ := t.describe(k, n.Kind); s.failure != nil { // this node's own failure may not be in the report yet
+			end = max(end, s.failure.Time.UnixMilli())
 		}
 	}
 	return end
-}
-
-// failedRuns returns the runs of a job that have not succeeded, up to the last failure of its id. The newest is first.
-func failedRuns(id highlander.IDStatus) []cron.Result {
-	job, _ := cron.DecodeStatus(id.Checkpoint)
-	return slices.DeleteFunc(job.Results, func(r cron.Result) bool {
-		return !r.Outcome.IsFailure() || id.Failure == nil || r.Tick.After(id.Failure.Tick)
-	})
 }
 
 func endOf(run cron.Result) time.Time { return run.Started.Add(run.Duration) }

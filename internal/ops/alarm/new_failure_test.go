@@ -30,13 +30,14 @@ func (p *pager) setRuns(id string, runs ...pastRun) {
 		results = append(results, fmt.Sprintf(`{"t":%d,"o":%q,"a":1,"d":%d}`, tick.UnixMilli(), r.outcome, 1000*r.took))
 		if r.outcome.IsFailure() {
 			if f.InRow++; f.InRow == 1 {
-				f.Tick = tick
+				f.Tick, f.Time = tick, tick.Add(time.Duration(r.took)*time.Second)
 			}
 			f.Since = tick.Add(time.Duration(r.took) * time.Second)
 		}
 	}
 	p.setCheckpoint(id, `{"cron":1,"last":"2001-01-01T00:00:00Z","results":[%s]}`, strings.Join(results, ","))
 	p.fail(id, f)
+	p.ids[id].Failure.Time = f.Time
 }
 
 // open opens an alert of the given kind, and sends its notification.
