@@ -66,7 +66,7 @@ func (e *evidence) availabilityOf(child Child, backoff time.Duration, except *Pr
 				continue
 			}
 			pause := Span{r.To, r.To + backoff}
-			if e.outageOf(p, Span{r.To, r.To}) != nil {
+			if e.outageOf(p, Span{r.To, r.To + noticeTime}) != nil { // the release may not have arrived
 				pause.To += releaseTimeout
 			}
 			own = own.without(pause)

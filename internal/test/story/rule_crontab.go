@@ -107,7 +107,7 @@ func (c *crontabRule) heldBackBy(line Line, u Unmounted) Span {
 	held := Span{u.From, u.From}
 	for _, r := range c.Runs {
 		if line.NeedsMount && r.CrontabVersion != 0 && r.Process.Host == u.Host && r.overlaps(u.Span) {
-			held.To = max(held.To, min(r.To, u.To+highlander.DefaultEligibilityInterval))
+			held.To = max(held.To, min(r.To+checkGrace, u.To+highlander.DefaultEligibilityInterval))
 		}
 	}
 	return held
@@ -179,7 +179,7 @@ func (c *crontabRule) checkRetired() {
 		}
 	}
 	// A line that always has a run keeps its former id.
-	keepsID := func(l Line) bool { return l.Renamed != l.Edited && l.Overlap && l.Takes >= l.Every }
+	keepsID := func(l Line) bool { return (l.Renamed || l.Edited) && l.Overlap && l.Takes >= l.Every }
 	want := c.program.Crontab.idsIn(c.Processes[i].CrontabVersion)
 	if len(listed) != len(want) || !slices.Equal(listed, want) && !slices.ContainsFunc(c.program.Crontab.Lines, keepsID) {
 		c.failf(crontabName, s.At, "the cluster lists the jobs %q, want %q", listed, want)

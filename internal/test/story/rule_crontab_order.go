@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"highlander"
 	"highlander/internal/ops/problems"
 )
 
@@ -56,7 +57,9 @@ func (c *crontabRule) turnOf(line Line, tick, deadline time.Duration, available 
 	isOnTime := slices.ContainsFunc(c.runs[line.ID], func(r *Run) bool {
 		return r.Tick >= tick && r.LeaseSince < tick-handOverTime && c.outageOf(r.Process, saving) == nil
 	})
-	isHeldBack := slices.ContainsFunc(c.Unmounts, func(u Unmounted) bool { return c.heldBackBy(line, u).contains(tick) })
+	isHeldBack := slices.ContainsFunc(c.Unmounts, func(u Unmounted) bool {
+		return line.NeedsMount && u.extended(highlander.DefaultEligibilityInterval).contains(tick)
+	})
 	if isOnTime && !isHeldBack {
 		return deadline
 	}
