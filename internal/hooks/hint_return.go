@@ -3,21 +3,24 @@ package hooks
 import (
 	"fmt"
 	"net/url"
-	"strconv"
 	"time"
 )
 
-const serverReturnKey = "server_returned"
+const (
+	serverReturnsKey    = "server_returned"
+	serverReturnsFormat = "%d-%d"
+)
 
-// WithServerReturn adds to a node's hint when its server last answered again after an outage. Inspect does that for
-// the hints in its report, unless the outage is known to have been the node's own.
-func WithServerReturn(hint string, at time.Time) string {
-	return joinHints(hint, fmt.Sprint(serverReturnKey, "=", at.UnixMilli()))
+// WithServerReturns adds to a node's hint when its server answered again after the first and the last outage of a
+// series. Inspect does that for the hints in its report, unless an outage is known to have been the node's own.
+func WithServerReturns(hint string, first, last time.Time) string {
+	return joinHints(hint, fmt.Sprintf(serverReturnsKey+"="+serverReturnsFormat, first.UnixMilli(), last.UnixMilli()))
 }
 
-// ServerReturnIn returns the time that [WithServerReturn] has added to a hint, or the Unix epoch.
-func ServerReturnIn(hint string) time.Time {
-	values, _ := url.ParseQuery(hint)                              // it skips what it cannot parse
-	at, _ := strconv.ParseInt(values.Get(serverReturnKey), 10, 64) // zero after an error
-	return time.UnixMilli(at)
+// ServerReturnsIn returns the times that [WithServerReturns] has added to a hint, or the Unix epoch.
+func ServerReturnsIn(hint string) (first, last time.Time) {
+	var from, to int64
+	values, _ := url.ParseQuery(hint)                                                // it skips what it cannot parse
+	_, _ = fmt.Sscanf(values.Get(serverReturnsKey), serverReturnsFormat, &from, &to) // both stay zero without a value
+	return time.UnixMilli(from), time.UnixMilli(to)
 }

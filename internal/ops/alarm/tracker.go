@@ -301,8 +301,7 @@ func (t *tracker) reportLastingErrors(now time.Time, assessment problems.Assessm
 // awaitsStandbys reports whether the standbys of an id may still be returning from the same outage as its holder. A
 // message about interruptions waits for them, because only they can show that the server was away for all nodes.
 func awaitsStandbys(id highlander.IDStatus, now time.Time) bool {
-	const reconnectTime = 4 * time.Second // to reconnect, and to publish whether they have shared the outage
-	return now.Sub(id.Holder.Since).Abs() < reconnectTime
+	return now.Sub(id.Holder.Since).Abs() < problems.ReconnectTime
 }
 
 // report records ids with the same kind of problem as reported, by adding them to an alert. It returns their

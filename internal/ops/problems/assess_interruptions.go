@@ -12,6 +12,9 @@ import (
 	"highlander/internal/hooks"
 )
 
+// ReconnectTime is how long after an outage the nodes need to reconnect, and to publish whether they have shared it.
+const ReconnectTime = 4 * time.Second
+
 const (
 	// interruptionGap is the longest time between two interruptions of one series. A series is shown for as long
 	// after its last interruption, so the problem does not come and go with a link that flaps.
@@ -93,15 +96,14 @@ func wasConnectedAt(node string, members []highlander.Member, t time.Time) bool 
 	return slices.ContainsFunc(members, func(m highlander.Member) bool { return m.Node == node && m.Since.Before(t) })
 }
 
-// wasServerAway reports whether an outage of the server has caused a loss. Another host must have got the server back
-// since that loss. So must the node of the loss, if it has the id again. Otherwise that node may be gone, or rest
-// without having published its return.
-//
-// A node publishes only its latest return. So a later outage of the server counts too, even after a fault of the host.
+// wasServerAway reports whether an outage of the server has caused a loss. Another host must have had a series of
+// outages around that loss. So must the node of the loss, if it has the id again. Otherwise that node may be gone, or
+// rest without having published its return.
 func wasServerAway(loss highlander.LeaseEnd, holder highlander.Holder, members []highlander.Member) bool {
 	isShared := false
 	for _, m := range members {
-		wasAway := hooks.ServerReturnIn(m.Hint).After(loss.Time.Add(-leaseEndDelay))
+		first, last := hooks.ServerReturnsIn(m.Hint)
+		wasAway := last.After(loss.Time.Add(-leaseEndDelay)) && first.Before(holder.Since.Add(ReconnectTime))
 		if m.Node == loss.Node && m.Node == holder.Node && !wasAway {
 			return false
 		}

@@ -30,8 +30,9 @@ func TestInterruptions(t *testing.T) {
 	alone.Holder.Since = minute(-1)
 	members := []highlander.Member{{Node: "b#1", Since: minute(-60)}, {Node: "reconnected#1", Since: night.Add(-time.Second)}}
 	for node, at := range map[string]time.Time{"a#2": night, "shared#1": night, "earlier#1": minute(-1), "later#1": minute(1)} {
-		members = append(members, highlander.Member{Node: node, Since: minute(-60), Hint: hooks.WithServerReturn("", at)})
+		members = append(members, highlander.Member{Node: node, Since: minute(-60), Hint: hooks.WithServerReturns("", at, at)})
 	}
+	members = append(members, highlander.Member{Node: "again#1", Since: minute(-60), Hint: hooks.WithServerReturns("", minute(-1), minute(1))})
 	members = append(members, highlander.Member{Node: "witnessed#1", Since: minute(-60)})
 	resumed := func(node, next string, history ...highlander.LeaseEnd) highlander.IDStatus {
 		id := running("x", node, next, history...)
@@ -85,10 +86,11 @@ func TestInterruptions(t *testing.T) {
 			resumed("a#1", "a#2", onA(cut, 0, -1, -2)...),
 			"keeps being interrupted since 2027-03-01 03:10:00 UTC, last on a, which could not reach the server",
 		},
-		"a later outage has replaced the return from the last one": {
+		"a bad host, and then a stall of the server": {
 			resumed("later#1", "c#1", onA(cut, 0, -1)...),
-			"",
+			"interrupted repeatedly at 2027-03-01 03:12:00 UTC, last on a, which could not reach the server; now on later",
 		},
+		"two outages of the server, and then a stall": {resumed("again#1", "c#1", onA(cut, 0, -1)...), ""},
 		"two bad links, and a witness": {
 			resumed("witnessed#1", "shared#1", ended(0, "witnessed#1", cut), ended(-1, "witnessed#1", cut), ended(-2, "witnessed#1", cut)),
 			"keeps being interrupted since 2027-03-01 03:10:00 UTC, last on witnessed, which could not reach the server",

@@ -11,8 +11,13 @@ import (
 // maxWitnessWait limits connection.verdictAt, so that a long TTL does not delay the return of the work.
 const maxWitnessWait = 6 * time.Second
 
-// minAbsence is how long requests must fail before their end is published as sessionValue.Returned.
-const minAbsence = time.Second
+const (
+	// minAbsence is how long requests must fail before their end is published as sessionValue.Returned.
+	minAbsence = time.Second
+
+	// outageSeriesGap is the longest time between two outages of one series.
+	outageSeriesGap = 2 * hooks.DemotionAfterFailure
+)
 
 // connection tells the outages of this node from the outages of the server (rule Drop out).
 //
@@ -33,9 +38,10 @@ type connection struct {
 	// steadySince is the wall-clock time since which the server has confirmed all renewals promptly, or zero.
 	steadySince time.Time
 
-	troubledAt Instant   // when the first request since the last confirmed renewal failed or was retried; zero if none
-	returnedAt time.Time // see sessionValue.Returned
-	hasWitness bool      // a witness has been found since the last confirmed renewal
+	troubledAt    Instant   // when the first request since the last confirmed renewal failed or was retried; zero if none
+	returnedAt    time.Time // see sessionValue.Returned
+	firstReturnAt time.Time // see sessionValue.ReturnsSpan
+	hasWitness    bool      // a witness has been found since the last confirmed renewal
 
 	// unwitnessed has the last outage of this node on the clock of each node that may still become a witness.
 	unwitnessed map[*session]beatSpan
@@ -61,6 +67,9 @@ func (c *connection) noteRenewal(latency, watchDelay time.Duration, clock clock)
 	}
 
 	if c.troubledAt != 0 && clock.now.Sub(c.troubledAt) >= minAbsence && !c.hasWitness {
+		if clock.timeOfDay().Sub(c.returnedAt) > outageSeriesGap {
+			c.firstReturnAt = clock.timeOfDay()
+		}
 		c.returnedAt = clock.timeOfDay()
 	}
 	c.troubledAt, c.hasWitness = 0, false
@@ -76,12 +85,12 @@ func (c *connection) noteUnsteady() { c.steadySince = time.Time{} }
 
 func (c *connection) isSteady() bool { return !c.steadySince.IsZero() }
 
-// announcedReturn returns sessionValue.Returned. An old time is left out, to keep the renewals short.
-func (c *connection) announcedReturn(clock clock) int64 {
-	if clock.timeOfDay().Sub(c.returnedAt) > 2*hooks.DemotionAfterFailure {
-		return 0
+// announcedReturns returns sessionValue.Returned and ReturnsSpan. An old series is left out, to keep the renewals short.
+func (c *connection) announcedReturns(clock clock) (last, span int64) {
+	if clock.timeOfDay().Sub(c.returnedAt) > outageSeriesGap {
+		return 0, 0
 	}
-	return c.returnedAt.UnixMilli()
+	return c.returnedAt.UnixMilli(), c.returnedAt.Sub(c.firstReturnAt).Milliseconds()
 }
 
 // announcedSteady returns sessionValue.Steady. It withholds the time for a TTL, because on Kubernetes every

@@ -144,7 +144,7 @@ func (l liveness) reportedMembers() (members, missing []highlander.Member) {
 		member := s.member()
 		member.Hint = s.Hint
 		if s.Returned != 0 {
-			member.Hint = hooks.WithServerReturn(s.Hint, time.UnixMilli(s.Returned))
+			member.Hint = hooks.WithServerReturns(s.Hint, time.UnixMilli(s.Returned-s.ReturnsSpan), time.UnixMilli(s.Returned))
 		}
 		if !l.isRenewing(s) {
 			member.SilentSince = s.lastRenewal()

@@ -91,10 +91,12 @@ type sessionValue struct {
 
 	// Returned is the Unix time in milliseconds at which the server answered the owner again after an outage. It is
 	// zero if a witness has shown that the outage was the owner's own. It only informs the status.
+	// ReturnsSpan is how many milliseconds earlier the first outage of the same series ended.
 	// Witnessed is the last Beat of a session with a shorter TTL, which then fell silent while the server still worked:
 	// see [testimony]. Releases up to 0.9 neither write nor read these fields.
-	Returned  int64  `json:"returned,omitempty"`
-	Witnessed uint64 `json:"witnessed,omitempty"`
+	Returned    int64  `json:"returned,omitempty"`
+	ReturnsSpan int64  `json:"returns_span,omitempty"`
+	Witnessed   uint64 `json:"witnessed,omitempty"`
 
 	// Probes says that the owner can follow other nodes to a new primary, and has no rejected password.
 	// Moving says that it is about to leave this server (rule Ask). Releases up to 0.9 neither write nor read these fields.
