@@ -25,6 +25,7 @@ func (c sickRule) check() {
 
 	for _, r := range c.Runs {
 		switch {
+		case c.mayTieWithSickHost(r.ID):
 		case r.Process.Host == c.Sickness.Host && r.overlaps(settled):
 			c.failf(r.ID, max(r.From, settled.From), "it runs on the sick host, which should be avoided from %s", clock(settled.From))
 		case settled.contains(r.Told) && r.Cause != highlander.ErrShutdown && r.Cause != highlander.ErrMoved:
@@ -32,16 +33,34 @@ func (c sickRule) check() {
 		}
 	}
 	for _, w := range c.program.Workers {
-		c.checkWorker(w, settled)
+		if !c.mayTieWithSickHost(w.ID) {
+			c.checkWorker(w, settled)
+		}
 	}
 	for _, job := range c.program.Jobs {
-		c.checkTicks(job, settled)
+		if !c.mayTieWithSickHost(job.ID) {
+			c.checkTicks(job, settled)
+		}
 	}
 	if crontab := c.program.Crontab; crontab != nil {
 		for _, line := range crontab.Lines {
 			c.checkTicks(line.Job, settled)
 		}
 	}
+}
+
+// mayTieWithSickHost reports whether the holder of a spread id has shut down soon after spreading moved the id there, and
+// the id has then gone to the sick host. The node that gave the id up goes last too: see docs/reference/placement.md.
+func (c sickRule) mayTieWithSickHost(id string) bool {
+	leases := slices.CompactFunc(slices.Clone(c.runs[id]), func(a, b *Run) bool { return a.Token == b.Token })
+	for i := 1; i < len(leases); i++ {
+		moved, next := leases[i-1], leases[i]
+		isSoon := Span{moved.LeaseSince, moved.LeaseSince + goLastTime}.contains(moved.Process.Stopping)
+		if c.childOf(id).Placement.Spread && isSoon && next.Process.Host == c.Sickness.Host {
+			return true
+		}
+	}
+	return false
 }
 
 // settledAt returns when the minute has passed and the link goes down for the third time, or [Never].

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"highlander"
 	"highlander/internal/ops/problems"
 )
 
@@ -36,6 +37,9 @@ func (c statusRule) checkCopies(s status) {
 	words := strings.FieldsFunc(s.problem.Detail, func(r rune) bool { return strings.ContainsRune(" ,;:", r) })
 	isOmitted := func(p *Process) bool { return !slices.Contains(words, problems.Host(p.Node)) }
 	moreUrgent := []problems.Kind{problems.CrashLoop, problems.HeldTwice, problems.Unsteady, problems.Paused}
+	if c.isUnmounted(holder.Host, Span{s.at - highlander.DefaultEligibilityInterval - noticeTime, s.at}) {
+		moreUrgent = append(moreUrgent, problems.Stuck) // the holder may fail its check
+	}
 	if !slices.Contains(moreUrgent, s.problem.Kind) && (!slices.Contains(want, s.problem.Kind) || slices.ContainsFunc(named, isOmitted)) {
 		c.failf(crontabName, s.at, "the copies of the crontab call for %q on %v, but status shows %q", want[0], named, s.problem.Text())
 	}
