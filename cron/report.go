@@ -212,9 +212,13 @@ func (m *stateMachine) correctResult(now time.Time, i int, r attemptReport) {
 func isLeaseLoss(cause string) bool { return strings.HasPrefix(cause, highlander.ErrLeaseLost.Error()) }
 
 const (
-	// deliveries is how many times each attemptReport is sent to the next holder, because messages
-	// can be lost. Receiving it again has no effect.
+	// deliveries is how many times each attemptReport is sent to a holder, because messages can be
+	// lost. Receiving it again has no effect.
 	deliveries = 3
+
+	// holderLookups is how many lookups must find the same holder before the sender relies on it. A
+	// lease that was granted between two outages may end before its holder has read any message.
+	holderLookups = 10
 
 	deliveryInterval = time.Second
 	holderInterval   = 100 * time.Millisecond // the first pause between lookups while the job has no new holder
@@ -225,6 +229,9 @@ const (
 type unsavedReports struct {
 	token   uint64 // the fencing token of the ended lease; a later holder has a higher token
 	reports []attemptReport
+
+	recipient uint64 // the token of the latest holder that the sender has found
+	lookups   int    // how often it has found that holder
 }
 
 // reportSender sends the results that this node could not save to the job's next holder, on
@@ -261,7 +268,6 @@ func (s *reportSender) run(ctx context.Context, served <-chan struct{}) {
 
 	var (
 		current unsavedReports
-		left    int
 		next    <-chan time.Time
 		pauses  = retry.Backoff{First: holderInterval, Max: deliveryInterval}
 	)
@@ -273,16 +279,15 @@ func (s *reportSender) run(ctx context.Context, served <-chan struct{}) {
 			served = nil
 			continue
 		case current = <-s.pending:
-			left = deliveries
 			pauses.Reset()
 		case <-next:
 		}
 
 		switch {
-		case len(current.reports) == 0 || left == 0:
+		case len(current.reports) == 0 || current.lookups == holderLookups:
 			next = nil
-		case s.deliver(ctx, sender, current):
-			left--
+		case s.deliver(ctx, sender, &current):
+			current.lookups++
 			next = time.After(deliveryInterval)
 		default:
 			next = time.After(pauses.Next())
@@ -290,13 +295,21 @@ func (s *reportSender) run(ctx context.Context, served <-chan struct{}) {
 	}
 }
 
-// deliver sends unsaved.reports to the job's holder. It returns false if no lease has followed the
-// lease of unsaved.token yet, or if the lookup or a send fails.
-func (s *reportSender) deliver(ctx context.Context, sender highlander.MessageSender, unsaved unsavedReports) bool {
+// deliver sends unsaved.reports to the job's holder, unless that has got all its deliveries. It
+// returns false if no lease has followed the lease of unsaved.token yet, or if the lookup or a send
+// fails.
+func (s *reportSender) deliver(ctx context.Context, sender highlander.MessageSender, unsaved *unsavedReports) bool {
 	ctx, cancel := context.WithTimeout(ctx, reportWait/2)
 	defer cancel()
-	if holder, err := s.cluster.Lookup(ctx, s.id); err != nil || holder.Token <= unsaved.token {
+	holder, err := s.cluster.Lookup(ctx, s.id)
+	if err != nil || holder.Token <= unsaved.token {
 		return false
+	}
+	if holder.Token != unsaved.recipient {
+		unsaved.recipient, unsaved.lookups = holder.Token, 0
+	}
+	if unsaved.lookups >= deliveries {
+		return true
 	}
 
 	for _, r := range unsaved.reports {

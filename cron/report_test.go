@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"highlander"
@@ -285,4 +286,37 @@ func TestReportHasNoQueryOfAURL(t *testing.T) {
 	if !strings.HasSuffix(message, " https://shop/?xxxxx") {
 		t.Errorf("the message is %q", message)
 	}
+}
+
+// changingHolder is a cluster in which the lease with token 2 gives way to one with token 3.
+type changingHolder struct {
+	highlander.Cluster
+	changesAt time.Time
+	received  map[uint64]int
+}
+
+func (c *changingHolder) Lookup(context.Context, string) (highlander.Holder, error) {
+	if time.Now().Before(c.changesAt) {
+		return highlander.Holder{Token: 2}, nil
+	}
+	return highlander.Holder{Token: 3}, nil
+}
+
+func (c *changingHolder) Send(ctx context.Context, id, _ string) error {
+	holder, err := c.Lookup(ctx, id)
+	c.received[holder.Token]++
+	return err
+}
+
+func TestReportIsSentAgainIfItsRecipientSoonLosesTheLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := &changingHolder{changesAt: time.Now().Add(5 * time.Second), received: map[uint64]int{}}
+		s, served := newReportSender(cluster, "job"), make(chan struct{})
+		s.replace(unsavedReports{token: 1, reports: []attemptReport{{key: "k", attempt: 1, started: true}}})
+		close(served)
+		s.run(t.Context(), served)
+		if cluster.received[2] != deliveries || cluster.received[3] != deliveries {
+			t.Errorf("by token, the holders have received %v", cluster.received)
+		}
+	})
 }
