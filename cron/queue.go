@@ -112,8 +112,8 @@ func (s *state) isQueued() bool { return s.Queued != 0 && s.Queued == milliOf(s.
 func (s *state) hasUnstartedRun() bool { return s.Run != nil && s.Run.Attempts == 0 }
 
 // runsToAnnounce returns the runs that late runs of other jobs may have to wait for: this job's
-// runs in progress, and its next run. A run that an earlier holder has left in progress is included
-// only if this holder may rerun it.
+// runs in progress, a tick whose start was put off, and its next run. A run that an earlier holder
+// has left in progress is included only if this holder may rerun it.
 func (m *stateMachine) runsToAnnounce(now time.Time) []cronline.AnnouncedRun {
 	var runs []cronline.AnnouncedRun
 	for _, run := range m.runsInProgress() {
@@ -123,6 +123,9 @@ func (m *stateMachine) runsToAnnounce(now time.Time) []cronline.AnnouncedRun {
 		case m.plan.Rerun && !m.Paused:
 			runs = append(runs, cronline.AnnouncedRun{Tick: run.Tick.time()})
 		}
+	}
+	if m.hasUnstartedRun() && !m.Run.Manual && !isDue(m.Next, now) {
+		runs = append(runs, cronline.AnnouncedRun{Tick: m.Run.Tick.time()})
 	}
 	return append(runs, m.nextRunToAnnounce(now)...)
 }

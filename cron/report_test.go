@@ -125,6 +125,18 @@ func TestReportOfARetryThatWasNeverStartedNeedsNoTime(t *testing.T) {
 	}
 }
 
+func TestLateRunsOfOtherJobsWaitForATickThatWasPutOff(t *testing.T) {
+	tick := at("2027-01-01T01:00:00Z")
+	m := newTestStateMachine(t, Job{Schedule: "@hourly"}, tick.Add(-time.Minute))
+	m.advance(tick)
+	m.applyUnsaved(tick)
+	for after, want := range map[time.Duration]time.Time{time.Minute: tick, time.Hour: tick.Add(time.Hour)} {
+		if runs := m.runsToAnnounce(tick.Add(after)); !runs[0].Tick.Equal(want) {
+			t.Errorf("after %v, the job announces %v, want %v first", after, runs, want)
+		}
+	}
+}
+
 // A delayed save has added the tick to an id that the crontab had left, and the line has run it under another id.
 func TestTickFromBeforeAJoinDoesNotBecomeDueAgain(t *testing.T) {
 	for joinedAt, want := range map[string]bool{"2027-01-01T01:00:00Z": true, "2027-01-01T01:30:00Z": false} {

@@ -110,7 +110,7 @@ func (m *stateMachine) handleRequest(now time.Time, r request) (applied bool) {
 // change of holder while it waits in the crontab's queue.
 func (m *stateMachine) trigger(now time.Time) bool {
 	run := entry{Tick: milliOf(now), Manual: true}
-	if m.queueClient.isWaiting() && !m.takeSlotIfNeeded(now, now) { // refuse, because a run of this job is already queued
+	if m.hasUnstartedRun() || m.queueClient.isWaiting() && !m.takeSlotIfNeeded(now, now) { // a run of this job is already queued
 		return false
 	}
 	if !m.canOpenRun() {
