@@ -22,6 +22,7 @@ type host struct {
 	checks    atomic.Int64
 	failsEach int64 // if it is not zero, every so many checks fail
 	takes     time.Duration
+	interval  time.Duration
 }
 
 func (h *host) config() Config {
@@ -32,7 +33,7 @@ func (h *host) config() Config {
 		}
 		return nil
 	}
-	return Config{Name: "shop", Options: []highlander.Option{highlander.WithEligibility(highlander.Eligibility{Check: check})}}
+	return Config{Name: "shop", Options: []highlander.Option{highlander.WithEligibility(highlander.Eligibility{Check: check, Interval: h.interval})}}
 }
 
 func scheduled(schedule string, job Job) Job {
@@ -194,6 +195,9 @@ func TestRebootProgramThatMakesTheCheckFailIsRarelyRestarted(t *testing.T) {
 				if starts := strings.Count(strings.Join(w.starts, " "), "daemon"); starts != want {
 					t.Errorf("on the nodes %q, the program has started %d times, want %d", nodes, starts, want)
 				}
+				if failed := w.failedChecks(); len(failed) != 1 || strings.Contains(failed[0].Error, "@reboot") != (nodes == "ab") {
+					t.Errorf("the holder has published %v", failed)
+				}
 			})
 		})
 	}
@@ -323,5 +327,79 @@ func TestShortQueuedRunsShareASlowCheck(t *testing.T) {
 		w.serveSet("a", a.config(), hourly("x", runTime), hourly("y", runTime), hourly("z", runTime))
 		w.until("1h0m6s")
 		w.expectStarts("x@01:00/a y@01:00/a z@01:00/a")
+	})
+}
+
+func TestLateRunsKeepTheirOrderAfterAFailedCheck(t *testing.T) {
+	for _, nodes := range []string{"a", "ab"} {
+		t.Run(nodes, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				var a host
+				jobs := []Job{scheduled("20 1 * * *", hourly("upload", 0)), scheduled("10 1 * * *", hourly("dump", 5*time.Minute))}
+				w.serveSet("a", a.config(), jobs...)
+				w.until("1h")
+				a.isBroken.Store(true)
+				w.until("1h30m")
+				if nodes == "ab" {
+					w.serve("b", jobs...)
+				} else {
+					a.isBroken.Store(false)
+				}
+				last := nodes[len(nodes)-1:]
+				w.until("1h34m")
+				w.expectStarts("dump@01:10/" + last)
+				w.until("1h36m")
+				w.expectStarts("dump@01:10/" + last + " upload@01:20/" + last)
+			})
+		})
+	}
+}
+
+func TestTriggerReplacesNoRunThatWaitsForTheCheck(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var a host
+		w.serveSet("a", a.config(), hourly("x", 0))
+		w.until("10m")
+		a.isBroken.Store(true)
+		must(t, w.client.Trigger(t.Context(), "shop/x"))
+		if err := w.client.Trigger(t.Context(), "shop/x"); !errors.Is(err, cron.ErrRunning) {
+			t.Errorf("the second trigger has returned %v", err)
+		}
+		a.isBroken.Store(false)
+		w.until("11m")
+		if counts := w.status("shop/x").Counts; counts != (cron.Counts{Succeeded: 1, Triggered: 1}) {
+			t.Errorf("the counts are %+v", counts)
+		}
+	})
+}
+
+func TestRebootProgramLeavesAHostThatBreaksAgainAtOnce(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var a, b host
+		daemon := scheduled("@reboot", hourly("daemon", 24*time.Hour))
+		daemon.Drain = -1
+		jobs := []Job{daemon, scheduled("* * * * *", hourly("x", 0))}
+		w.serveSet("a", a.config(), jobs...)
+		w.serveSet("b", b.config(), jobs...)
+		for i, broken := range []*host{&a, &b, &a} {
+			w.until(fmt.Sprintf("%dm30s", 2*i))
+			a.isBroken.Store(broken == &a)
+			b.isBroken.Store(broken == &b)
+		}
+		w.until("5m7s")
+		w.expectStarts("daemon@00:00/a daemon@00:01/b daemon@00:03/a daemon@00:05/b x@00:01/b x@00:02/b x@00:03/a x@00:04/a x@00:05/b")
+	})
+}
+
+func TestLongIntervalDoesNotProlongAShortFailure(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a := host{interval: time.Hour}
+		w.serveSet("a", a.config(), hourly("x", 0))
+		w.until("59m")
+		a.isBroken.Store(true)
+		w.until("1h0m8s")
+		a.isBroken.Store(false)
+		w.until("1h0m10s")
+		w.expectStarts("x@01:00/a")
 	})
 }

@@ -3,6 +3,7 @@ package jobset
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -17,10 +18,11 @@ const (
 	maxStartGap   = time.Second
 	checkValidity = 10 * time.Second
 
-	// checkGrace is how long the check must keep failing before the crontab moves. It is repeated every second meanwhile.
+	// checkGrace is how long the check must keep failing before the crontab moves.
 	checkGrace = 5 * time.Second
 
-	// stopProgramsInterval is the minimum time between two moves away from one node that stop its long-lived programs.
+	// See nameHolder.suspectsPrograms.
+	programStartTime     = 5 * time.Second
 	stopProgramsInterval = 10 * time.Minute
 )
 
@@ -34,6 +36,9 @@ type nodeCheck struct {
 	running   chan struct{} // a lock that is held during a check, so that other jobs wait for its result
 	lastPass  atomic.Pointer[checkPass]
 	isFailing atomic.Bool
+
+	takenOverAt    time.Time
+	hasPassedLater atomic.Bool // a check that began programStartTime or more after the take-over has passed
 }
 
 type checkPass struct {
@@ -77,6 +82,7 @@ func (c *nodeCheck) runLocked() error {
 	}
 	if c.isFailing.Store(err != nil); err == nil {
 		c.lastPass.Store(newPass(time.Since(began)))
+		c.hasPassedLater.Store(began.Sub(c.takenOverAt) >= programStartTime)
 	}
 	return err
 }
@@ -84,7 +90,7 @@ func (c *nodeCheck) runLocked() error {
 // startChecks creates the nodeCheck of a holder whose node has an eligibility check. stop returns when no check runs.
 func (h *nameHolder) startChecks(ctx context.Context, check func(context.Context) error) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	h.check = &nodeCheck{ctx: ctx, check: check, failed: h.failed, running: make(chan struct{}, 1)}
+	h.check = &nodeCheck{ctx: ctx, check: check, failed: h.failed, running: make(chan struct{}, 1), takenOverAt: time.Now()}
 	h.check.lastPass.Store(newPass(0)) // the singleton's check at the take-over
 	return func() {
 		cancel()
@@ -112,29 +118,35 @@ func (h *nameHolder) recheck(ctx context.Context) error {
 
 	if h.failingSince.IsZero() && ctx.Err() == nil { // only the first error is published, because each new text costs a write
 		h.failingSince = time.Now()
-		h.log.Warn("eligibility check failed, starting no runs until it passes or the crontab has moved", "error", err)
-		hooks.SetIneligible(h.set.cluster, h.set.Name, errors.Unwrap(err))
+		cause := errors.Unwrap(err)
+		if h.suspectsPrograms() {
+			cause = fmt.Errorf("%w (an @reboot or background program may be the cause, so a move waits up to ten minutes)", cause)
+		}
+		h.log.Warn("eligibility check failed, starting no runs until it passes or the crontab has moved", "error", cause)
+		hooks.SetIneligible(h.set.cluster, h.set.Name, cause)
 	}
-	h.recheckAt = time.After(h.checkInterval)
-	if time.Since(h.failingSince) < checkGrace {
-		h.recheckAt = time.After(min(h.checkInterval, time.Second))
-	} else if wasIdle && !h.queue.hasRuns() && h.anotherNodeWaits(ctx) && h.mayStopPrograms() {
-		return err
+
+	// Repeat the check often at first, so that a long interval does not prolong a short failure.
+	failingFor := time.Since(h.failingSince)
+	h.recheckAt = time.After(min(h.checkInterval, max(time.Second, failingFor/4)))
+	if failingFor < checkGrace || !wasIdle || h.queue.hasRuns() || h.suspectsPrograms() || !h.anotherNodeWaits(ctx) {
+		return nil
 	}
-	return nil
+	if h.hasPrograms() {
+		h.set.stoppedProgramsAt = time.Now()
+	}
+	return err
 }
 
-// mayStopPrograms reports whether the crontab may leave this node, which stops its @reboot programs and the background
-// processes of its runs. Those may never end, so the move does not wait for them. But they may themselves make the check
-// fail, and would then be restarted on one node after the other.
-func (h *nameHolder) mayStopPrograms() bool {
-	isRunningReboot := func(job Job) bool { return job.schedule.OpenEnded && h.isBusy(job.ID) }
-	if !h.isPinned() && !slices.ContainsFunc(h.jobs, isRunningReboot) {
-		return true
-	}
-	if time.Since(h.set.stoppedProgramsAt) < stopProgramsInterval {
-		return false
-	}
-	h.set.stoppedProgramsAt = time.Now()
-	return true
+// hasPrograms reports whether an @reboot program is running, or a background process of a run. Those may never end, so
+// a move stops them.
+func (h *nameHolder) hasPrograms() bool {
+	return h.isPinned() || slices.ContainsFunc(h.jobs, func(job Job) bool { return job.schedule.OpenEnded && h.isBusy(job.ID) })
+}
+
+// suspectsPrograms reports whether the crontab's own programs may make the check fail: this node has recently stopped
+// them for a failed check, and the check has not passed since they started again. The crontab then stays, because it
+// would otherwise restart them on one node after the other.
+func (h *nameHolder) suspectsPrograms() bool {
+	return time.Since(h.set.stoppedProgramsAt) < stopProgramsInterval && !h.check.hasPassedLater.Load() && h.hasPrograms()
 }

@@ -62,7 +62,7 @@ type Set struct {
 
 	// Only the goroutine of the nameHolder uses these fields.
 	handedOverAt      time.Time // when the crontab last left this node because of a disk error
-	stoppedProgramsAt time.Time // see nameHolder.mayStopPrograms
+	stoppedProgramsAt time.Time // see nameHolder.suspectsPrograms
 
 	updated chan struct{} // signaled when jobs has changed
 	mu      sync.Mutex
