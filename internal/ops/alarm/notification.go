@@ -9,6 +9,7 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/internal/base/retry"
+	"highlander/internal/crontab/cronline"
 	"highlander/internal/ops/problems"
 )
 
@@ -146,7 +147,7 @@ func (t *tracker) stillFailing(n *notification) (failing keys) {
 		holdsBack := func(a *alert) bool {
 			return slices.Contains(a.Keys, k) && (a.Kind != problems.InterruptedOften || !isFailure(n.Kind))
 		}
-		isFailing := slices.ContainsFunc(t.alerts, holdsBack) || t.hasError(k) || n.isHiddenByPause(t.statusByKey[k])
+		isFailing := slices.ContainsFunc(t.alerts, holdsBack) || t.hasError(k) || n.isHiddenByPause(t.statusByKey[k], t.members)
 		if isFailing && !t.isReportedElsewhere(n, k) {
 			failing = append(failing, k)
 		}
@@ -169,10 +170,13 @@ func (t *tracker) isReportedElsewhere(n *notification, k key) bool {
 	return t.role == standby && hasHolderAgain && hasProblem && !isNamed
 }
 
-// isHiddenByPause reports whether a job's hanging run or missed tick is no longer shown only because the job is
-// paused, which does not count as a recovery. A failed run needs no such check, because its alert stays open
-// during a pause.
-func (n *notification) isHiddenByPause(id highlander.IDStatus) bool {
+// isHiddenByPause reports whether a job's hanging run or missed tick, or a crontab's failing check, is no longer shown
+// only because of a pause, which does not count as a recovery. A failed run needs no such check, because its alert
+// stays open during a pause.
+func (n *notification) isHiddenByPause(id highlander.IDStatus, members []highlander.Member) bool {
+	if n.Kind == problems.Stuck {
+		return cronline.IsPaused(id.Checkpoint) && problems.WhyIneligible(members, id.ID) != ""
+	}
 	if n.Kind != problems.RunHangs && n.Kind != problems.TickMissed {
 		return false
 	}

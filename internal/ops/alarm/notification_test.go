@@ -142,6 +142,16 @@ func TestPauseDoesNotEndTheNotificationOfAHang(t *testing.T) {
 	p.expect(time.Minute, "sync: recovered")
 }
 
+func TestPauseDoesNotEndTheNotificationOfAFailingCheck(t *testing.T) {
+	n := notification{alert: alert{Kind: problems.Stuck}}
+	paused := highlander.IDStatus{ID: "shop", Checkpoint: []byte(cronline.Header + cronline.PauseMark)}
+	for hint, want := range map[string]bool{"ineligible=no+mount%0Ashop": true, "": false} {
+		if got := n.isHiddenByPause(paused, []highlander.Member{{Node: "a#1", Hint: hint}}); got != want {
+			t.Errorf("with the hint %q, the recovery is held back: %t", hint, got)
+		}
+	}
+}
+
 func TestJobsThatBeginToFailTogetherShareANotification(t *testing.T) {
 	ids := jobIDs(9)
 	p := newPager(t, ids...)

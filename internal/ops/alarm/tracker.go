@@ -63,7 +63,7 @@ type tracker struct {
 	// These fields are derived from the latest cluster report. They are zero while the cluster does not answer.
 	assessment  problems.Assessment
 	statusByKey map[key]highlander.IDStatus
-	hosts       []string // the hosts of the cluster's members
+	members     []highlander.Member
 	cutOffCause string
 }
 
@@ -117,7 +117,7 @@ func (t *tracker) observeLease(holder string) {
 // observeError records that the cluster could not be inspected. It returns a message once that has lasted for
 // ReportAfter, if this node is responsible for reporting the outage.
 func (t *tracker) observeError(now time.Time, err error) []Message {
-	t.assessment, t.statusByKey, t.hosts, t.cutOffCause = problems.Assessment{}, nil, nil, ""
+	t.assessment, t.statusByKey, t.members, t.cutOffCause = problems.Assessment{}, nil, nil, ""
 	clear(t.passingSince)
 	reportsOutage := t.role == reporter || (t.role == starting && !t.program.GivesUp)
 	if !reportsOutage || t.program.isCluster() || t.hasAlert(clusterKey) {
@@ -153,7 +153,7 @@ func (t *tracker) observeSent(m Message) {
 func (t *tracker) observe(now time.Time, report highlander.Report) []Message {
 	report.IDs = slices.DeleteFunc(slices.Clone(report.IDs), func(id highlander.IDStatus) bool { return !t.program.owns(id) })
 	t.assessment, t.statusByKey = problems.Assess(report, now), make(map[key]highlander.IDStatus, len(report.IDs))
-	t.hosts, t.cutOffCause = hostsOf(report.Members), cutOffCause(report)
+	t.members, t.cutOffCause = report.Members, cutOffCause(report)
 	for _, id := range t.assessment.IDs {
 		// The old and the new id of an edited crontab line have the same key. Prefer the id that has an error.
 		if k := keyOf(id); !t.hasError(k) {

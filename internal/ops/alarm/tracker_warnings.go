@@ -78,16 +78,11 @@ func (t *tracker) ofWarning(n *warningNotification) Message {
 	if n.Count > 1 {
 		text += fmt.Sprintf(", and %d more", n.Count-1)
 	}
-	isAway := func(host string) bool { return !slices.Contains(t.hosts, host) }
+	isAway := func(host string) bool {
+		return !slices.ContainsFunc(t.members, func(m highlander.Member) bool { return problems.Host(m.Node) == host })
+	}
 	if n.Kind == problems.Unreachable && slices.ContainsFunc(strings.Split(n.ID, ", "), isAway) {
 		text += "\nThe cluster no longer waits for a host that has not returned."
 	}
 	return Message{ID: n.ID, Kind: n.Kind, IsRecovery: true, IsWarning: true, Text: text, Failure: highlander.Failure{Since: since}}
-}
-
-func hostsOf(members []highlander.Member) (hosts []string) {
-	for _, m := range members {
-		hosts = append(hosts, problems.Host(m.Node))
-	}
-	return hosts
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"highlander"
+	"highlander/internal/crontab/cronline"
 	"highlander/internal/crontab/jobset"
 	"highlander/internal/hooks"
 )
@@ -57,9 +58,9 @@ func WhyIneligible(members []highlander.Member, id string) string {
 }
 
 // failsOnHolder reports whether the holder of an id fails the check. Only the holder of a crontab says so, while it
-// waits for a standby, or for its runs to end.
+// waits for a standby, or for its runs to end. That does not count during a pause, in which no run is wanted.
 func (c failedChecks) failsOnHolder(id highlander.IDStatus) bool {
-	return id.Holder.Node != "" && slices.Contains(c[id.ID].nodes, id.Holder.Node)
+	return id.Holder.Node != "" && slices.Contains(c[id.ID].nodes, id.Holder.Node) && !cronline.IsPaused(id.Checkpoint)
 }
 
 // holderProblem returns the problem of a crontab whose holder fails the check, or the zero value.

@@ -22,4 +22,9 @@ func TestFailedCheckOfACrontabsHolderIsItsOnlyProblem(t *testing.T) {
 	if got := Assess(report, night).Problems; len(got) != 1 || got[0].String() != want || got[0].isFailedReload {
 		t.Errorf("the problems are %q, want %q", got, want)
 	}
+
+	report.IDs = []highlander.IDStatus{{ID: "shop", Holder: holder, Checkpoint: []byte(cronline.Header + cronline.PauseMark)}}
+	if got := Assess(report, night).Problems; len(got) != 1 || got[0].Kind != Paused {
+		t.Errorf("during a pause, the problems are %q", got)
+	}
 }
