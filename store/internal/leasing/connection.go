@@ -121,6 +121,7 @@ func (c *connection) noteOutage(renewedAt Instant, sessions *sessionTable, self 
 // seekWitness counts a dropout if a session has become a witness of the last outage. It reports whether the wait for a
 // witness has ended early: one is found, this node is alone, or all other nodes have returned from the same outage.
 func (c *connection) seekWitness(now Instant) (hasEndedWait bool) {
+	isAwaited := false
 	for s, outage := range c.unwitnessed {
 		isSteady := s.Steady != 0 && s.Steady <= outage.from
 		length := time.Duration(outage.to-outage.from) * time.Millisecond
@@ -131,12 +132,14 @@ func (c *connection) seekWitness(now Instant) (hasEndedWait bool) {
 			clear(c.unwitnessed)
 			c.dropouts.Note(now)
 			c.returnedAt, c.hasWitness = time.Time{}, true
-		case !isSteady || !s.isLive():
+		case isSteady && s.isLive():
+			isAwaited = true
+		case !s.isLive() || int64(s.Beat) > outage.to+ttlOf(s.sessionValue).Milliseconds(): // see announcedSteady
 			delete(c.unwitnessed, s)
 		}
 	}
 
-	if hasEndedWait = now < c.verdictAt && len(c.unwitnessed) == 0; hasEndedWait {
+	if hasEndedWait = now < c.verdictAt && (!isAwaited || len(c.unwitnessed) == 0); hasEndedWait {
 		c.verdictAt = 0
 	}
 	return hasEndedWait

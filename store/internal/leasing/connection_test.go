@@ -96,3 +96,19 @@ func TestLongOutageNeedsNoTestimony(t *testing.T) {
 		}
 	}
 }
+
+// A node announces that it is steady only a TTL after its start.
+func TestNewNodeBecomesAWitnessLater(t *testing.T) {
+	sessions := newSessionTable(Config{TTL: ttl})
+	self, other := sessions.get(SessionPrefix+"self-1", 0), sessions.get(SessionPrefix+"other-1", 0)
+	self.Beat, other.Beat, other.TTL, other.revision = 100_000, 100_000, time.Minute.Milliseconds(), "1"
+
+	c := connection{ttl: ttl}
+	c.noteOutage(0, &sessions, self, Instant(6*time.Second))
+	other.Beat, other.Witnessed = 110_000, self.Beat
+	c.seekWitness(Instant(10 * time.Second))
+	other.Beat, other.Steady = 160_000, 95_000
+	if c.seekWitness(Instant(time.Minute)); !c.dropouts.IsRecent(Instant(time.Minute)) {
+		t.Error("the outage does not count")
+	}
+}
