@@ -22,7 +22,8 @@ func (c messagesRule) checkNoFailureIsHidden(id string) {
 		calls := filter(c.Calls, func(call *Message) bool { return call.ID == id && call.At <= during.To })
 		ofFailures := filter(calls, (*Message).isOfFailure)
 		isHeard := len(ofFailures) > 0 && (last(ofFailures).At >= m.At || !last(ofFailures).IsRecovery)
-		isInterruptionOnly := m.Kind == problems.RunFailed && !slices.ContainsFunc(ofFailures, isOfFault) && !c.wasCorrected(ofFailures)
+		isInterruptionOnly := m.Kind == problems.RunFailed && !slices.ContainsFunc(ofFailures, isOfFault) &&
+			!c.wasCorrected(ofFailures) && !c.wasGatheredWithInterruption(id, ofFailures)
 		if (!isHeard || isInterruptionOnly && !isRelapse(calls, during.To)) && !c.mayEndAHang(m, calls) {
 			c.failf(id, m.At, "an earlier message hides %q from --notify", m.Kind)
 			return
@@ -40,6 +41,15 @@ func (c messagesRule) wasCorrected(calls []*Message) bool {
 		return slices.ContainsFunc(c.runs[m.ID], func(r *Run) bool {
 			return r.isFailure() && r.Tick == m.Failure.Tick.Sub(epoch) && c.outageOf(r.Process, Span{r.To, r.To + noticeTime}) != nil
 		})
+	})
+}
+
+// wasGatheredWithInterruption reports whether the last call was caused by a run that failed by itself, but describes a
+// later run, which was interrupted before the call. The job's own failure then counts as reported.
+func (c messagesRule) wasGatheredWithInterruption(id string, calls []*Message) bool {
+	return len(calls) > 0 && slices.ContainsFunc(c.messagesOf(id), func(m *Message) bool {
+		call := last(calls)
+		return m.IsImmediate && isOfFault(m) && m.At < call.At && m.Failure.Tick.Before(call.Failure.Tick)
 	})
 }
 

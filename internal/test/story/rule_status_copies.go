@@ -37,8 +37,8 @@ func (c statusRule) checkCopies(s status) {
 	words := strings.FieldsFunc(s.problem.Detail, func(r rune) bool { return strings.ContainsRune(" ,;:", r) })
 	isOmitted := func(p *Process) bool { return !slices.Contains(words, problems.Host(p.Node)) }
 	moreUrgent := []problems.Kind{problems.CrashLoop, problems.HeldTwice, problems.Unsteady, problems.Paused}
-	if c.isUnmounted(holder.Host, Span{s.at - highlander.DefaultEligibilityInterval - noticeTime, s.at}) {
-		moreUrgent = append(moreUrgent, problems.Stuck) // the holder may fail its check
+	if c.isStuckOnCheck(s) {
+		moreUrgent = append(moreUrgent, problems.Stuck)
 	}
 	if !slices.Contains(moreUrgent, s.problem.Kind) && (!slices.Contains(want, s.problem.Kind) || slices.ContainsFunc(named, isOmitted)) {
 		c.failf(crontabName, s.at, "the copies of the crontab call for %q on %v, but status shows %q", want[0], named, s.problem.Text())
@@ -57,6 +57,14 @@ func (c statusRule) steadyProcesses(s status) (running []*Process, isSteady bool
 	isCalm := c.isCalm(crontabName, recently) && len(c.deadRestingNodes(recently)) == 0
 	isSteady = c.program.Crontab != nil && isCalm && !slices.ContainsFunc(running, hasChanged)
 	return running, isSteady && s.Holder.Since.Sub(epoch) < recently.From
+}
+
+// isStuckOnCheck reports whether the status of the crontab's name shows, with reason, that its holder fails the check.
+func (c statusRule) isStuckOnCheck(s status) bool {
+	sinceLastCheck := Span{s.at - highlander.DefaultEligibilityInterval - noticeTime, s.at}
+	return s.problem.Kind == problems.Stuck && slices.ContainsFunc(c.Processes, func(p *Process) bool {
+		return p.Node == s.Holder.Node && c.isUnmounted(p.Host, sinceLastCheck)
+	})
 }
 
 // isStuckOnBadCopy reports whether the status of the crontab's name shows that the file of its holder is bad.

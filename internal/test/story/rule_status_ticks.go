@@ -41,7 +41,7 @@ func (c statusRule) scheduledIn(s Snapshot, statusOf func(id string) status) (al
 			isCalm:      func(during Span) bool { return c.isCalm(job.ID, during) },
 		})
 	}
-	if c.program.Crontab == nil {
+	if c.program.Crontab == nil || c.isStuckOnCheck(statusOf(crontabName)) { // that error stands for all lines
 		return all
 	}
 
