@@ -45,8 +45,8 @@ type Line[J any] interface {
 	Leave(idle bool)
 
 	// CheckNode reports whether the crontab's eligibility check (--only-if) lets an attempt start,
-	// which has been due since the given time. It blocks during a check. After it has returned
-	// false, [Spec.Suspended] is set until the check passes again.
+	// which has been due since the given time, or the zero time for @reboot. It blocks during a
+	// check. After it has returned false, [Spec.Suspended] is set until the check passes again.
 	CheckNode(due time.Time) bool
 
 	// AttemptFailed tells the crontab that an attempt on this node has not succeeded, so that the

@@ -177,13 +177,18 @@ func TestGlitchOfTheCheckCostsNoTick(t *testing.T) {
 }
 
 func TestRebootProgramThatMakesTheCheckFailIsRarelyRestarted(t *testing.T) {
-	for nodes, want := range map[string]int{"a": 1, "ab": 3} {
-		t.Run(nodes, func(t *testing.T) {
+	for _, test := range []struct {
+		nodes string
+		drain time.Duration // delays the program's start on the next node
+		want  int
+	}{{"a", -1, 1}, {"ab", -1, 3}, {"ab", 70 * time.Second, 3}} {
+		nodes, want := test.nodes, test.want
+		t.Run(fmt.Sprint(nodes, test.drain), func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				for _, node := range strings.Split(nodes, "") {
 					var h host
 					daemon := scheduled("@reboot", hourly("daemon", 0))
-					daemon.Drain, daemon.Run = -1, func(ctx context.Context) error {
+					daemon.Drain, daemon.Run = test.drain, func(ctx context.Context) error {
 						h.isBroken.Store(true)
 						defer h.isBroken.Store(false)
 						<-ctx.Done()

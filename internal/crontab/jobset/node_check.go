@@ -37,8 +37,8 @@ type nodeCheck struct {
 	lastPass  atomic.Pointer[checkPass]
 	isFailing atomic.Bool
 
-	takenOverAt    time.Time
-	hasPassedLater atomic.Bool // a check that began programStartTime or more after the take-over has passed
+	programsStartAt time.Time   // the take-over, or the latest start of an @reboot run; guarded by running
+	hasPassedLater  atomic.Bool // a check that began programStartTime or more after that has passed
 }
 
 type checkPass struct {
@@ -49,9 +49,14 @@ type checkPass struct {
 
 func newPass(took time.Duration) *checkPass { return &checkPass{time.Now(), took, time.Now()} }
 
-// passesFor reports whether an attempt that has been due since the given time may start.
+// passesFor reports whether an attempt that has been due since the given time may start. That time is zero for @reboot.
 func (c *nodeCheck) passesFor(due time.Time) bool {
 	defer c.lock()()
+	if due.IsZero() {
+		c.programsStartAt = time.Now()
+		c.hasPassedLater.Store(false)
+	}
+
 	pass := c.lastPass.Load()
 	if pass != nil && !pass.at.Before(due) && time.Since(pass.at) < checkValidity && time.Since(pass.usedAt) < max(maxStartGap, pass.took) {
 		pass.usedAt = time.Now()
@@ -82,7 +87,7 @@ func (c *nodeCheck) runLocked() error {
 	}
 	if c.isFailing.Store(err != nil); err == nil {
 		c.lastPass.Store(newPass(time.Since(began)))
-		c.hasPassedLater.Store(began.Sub(c.takenOverAt) >= programStartTime)
+		c.hasPassedLater.Store(began.Sub(c.programsStartAt) >= programStartTime)
 	}
 	return err
 }
@@ -90,7 +95,7 @@ func (c *nodeCheck) runLocked() error {
 // startChecks creates the nodeCheck of a holder whose node has an eligibility check. stop returns when no check runs.
 func (h *nameHolder) startChecks(ctx context.Context, check func(context.Context) error) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	h.check = &nodeCheck{ctx: ctx, check: check, failed: h.failed, running: make(chan struct{}, 1), takenOverAt: time.Now()}
+	h.check = &nodeCheck{ctx: ctx, check: check, failed: h.failed, running: make(chan struct{}, 1), programsStartAt: time.Now()}
 	h.check.lastPass.Store(newPass(0)) // the singleton's check at the take-over
 	return func() {
 		cancel()
