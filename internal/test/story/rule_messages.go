@@ -245,11 +245,12 @@ func (c messagesRule) checkEndIsReported(id string) {
 	}
 }
 
-// isKilledBeforeRecovery reports whether a node has sent "no holder" without its quorum, and was killed before
+// isKilledBeforeRecovery reports whether a node has sent "no holder" without its quorum or server, and was killed before
 // the recovery was due. The node could not save the alert, so no other node can send that recovery: see
 // docs/caveats.md.
 func (c messagesRule) isKilledBeforeRecovery(m *Message) bool {
-	if m.IsRecovery || m.Kind != problems.NoHolder || !m.Process.Killed || !c.lacksQuorum(m) {
+	lacksServer := c.cluster.isServer() && c.outageOf(m.Process, Span{m.At, m.At}) != nil
+	if m.IsRecovery || m.Kind != problems.NoHolder || !m.Process.Killed || !c.lacksQuorum(m) && !lacksServer {
 		return false
 	}
 

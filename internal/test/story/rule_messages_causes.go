@@ -53,10 +53,12 @@ func (c messagesRule) wasGatheredWithInterruption(id string, calls []*Message) b
 	})
 }
 
-// mayEndAHang reports whether m is about a run that was reported as hanging.
+// mayEndAHang reports whether m is about a run that was reported as hanging, or that has hung while such a call was open.
 func (c messagesRule) mayEndAHang(m *Message, calls []*Message) bool {
+	tick := m.Failure.Tick.Sub(epoch)
+	hasHung := slices.ContainsFunc(c.program.Jobs, func(job Job) bool { return job.ID == m.ID && m.At-tick >= hangsAfterTicks*job.Every })
 	return slices.ContainsFunc(calls, func(call *Message) bool {
-		return call.Kind == problems.RunHangs && call.At > m.Failure.Tick.Sub(epoch)
+		return call.Kind == problems.RunHangs && (call.At > tick || hasHung && call == last(calls) && !call.IsRecovery)
 	})
 }
 

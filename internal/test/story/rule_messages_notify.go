@@ -78,7 +78,9 @@ func (c messagesRule) checkNoCallIsLost(calls, messages []*Message) {
 		call := last(calls)
 		isHiddenByPause := call.Kind == problems.RunHangs || call.Kind == problems.TickMissed
 		mayWait := isRelapse(calls, settled.To) || isHiddenByPause && c.wasAsked(Pause, m.ID, Span{0, m.At})
-		if isRecent := settled.contains(call.At); !call.IsRecovery && !mayWait && !isRecent && !c.mayDieWithItsNode(call) {
+		// The report that led to the recovery may be older than a failure in the same moment.
+		hasFailedAgain := slices.ContainsFunc(messages, func(f *Message) bool { return f.IsImmediate && f.At > m.At-noticeTime })
+		if isRecent := settled.contains(call.At); !call.IsRecovery && !mayWait && !hasFailedAgain && !isRecent && !c.mayDieWithItsNode(call) {
 			c.failf(m.ID, m.At, "--notify never hears of the recovery from %q", call.Kind)
 		}
 	}
@@ -95,10 +97,20 @@ func (c messagesRule) checkNoFalseAlarm(id string) {
 		case m.ID != id || m.IsRecovery || !hasRun || claimed.length() < reportAfter:
 		case m.Kind == problems.NoHolder && c.outageOf(m.Process, claimed) != nil:
 			c.failf(id, m.At, "--notify hears that it has no holder, but it runs")
-		case m.isOfOutage() && c.outageOf(m.Process, Span{m.At - noticeTime, m.At}) == nil:
+		case m.isOfOutage() && c.outageOf(m.Process, Span{m.At - noticeTime, m.At}) == nil && !c.passesOnOutage(m):
 			c.failf(id, m.At, "--notify hears of an outage that is over, and in which the work went on")
 		}
 	}
+}
+
+// passesOnOutage reports whether a call is about an outage of the server that another node has just reported. The
+// reporter makes that call if the other node has saved its alert when it reconnected.
+func (c messagesRule) passesOnOutage(call *Message) bool {
+	return slices.ContainsFunc(c.Messages, func(m *Message) bool {
+		o := c.outageOf(m.Process, Span{m.At, m.At})
+		isRecent := Span{m.At, m.At + callDelay}.contains(call.At)
+		return m.ID == call.ID && m.isOfOutage() && !m.IsRecovery && m.Process != call.Process && isRecent && o != nil && o.Only == nil
+	})
 }
 
 // mayBeFalseAlarm reports whether the work may have gone on when a node without its cluster sent a message.
