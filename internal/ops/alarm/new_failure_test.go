@@ -8,6 +8,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
+	"highlander/internal/crontab/cronline"
 	"highlander/internal/ops/problems"
 )
 
@@ -188,4 +189,18 @@ func TestRunThatFailsWhileTheMessageIsSentIsNotHidden(t *testing.T) {
 	p.setRuns("sync", pastRun{cron.Failed, 65, 1}, pastRun{cron.Interrupted, 70, 1})
 	p.expect(time.Minute, "sync: last run failed")
 	p.expect(time.Minute)
+}
+
+// The job shares the cluster's database, whose lock makes the run fail and keeps the failure from being stored.
+func TestFailureThatIsNotStoredKeepsItsText(t *testing.T) {
+	p := newPager(t, "sync")
+	p.members = []highlander.Member{{Node: "a#1", SilentSince: p.now}, {Node: p.self}}
+	p.expect(interval)
+	if kind := p.problemOf(keyOf(p.ids["sync"])).Kind; kind != problems.HolderSilent {
+		t.Fatalf("the problem is %q", kind)
+	}
+
+	f := highlander.Failure{Time: p.now, Since: p.now, Tick: p.now, Node: "a#1", InRow: 1, Error: "exit 3"}
+	p.alertOnSentRuns(map[string]Message{"sync": ofFailure("sync", cronline.Source{}, f, false)})
+	p.expect(interval, "sync: last run failed on a: exit 3")
 }

@@ -103,7 +103,8 @@ func (t *tracker) describe(k key, kind problems.Kind) (_ idProblem, found bool) 
 		f = &own.Failure // this node's latest failure is not in the cluster report yet
 	}
 	if f == nil || kind != kindOf(*f, kind == problems.Failed) || p.Kind == kind && f.InRow == 0 {
-		return s, p.Severity == problems.Error
+		// Another error must not stand in for a failure, which an outage may have kept out of the cluster report.
+		return s, p.Severity == problems.Error && (p.Kind == kind || !isFailure(kind))
 	}
 
 	s.failure, s.since = f, cmp.Or(f.Since, f.Time)
