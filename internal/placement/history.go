@@ -24,6 +24,9 @@ const (
 // Probation returns for how long a new lease of an id is spread apart from the healthy ids, because
 // the last one has failed: see [Surplus]. An id that fails everywhere goes from node to node. If it
 // counted as healthy, each of its steps would move a healthy id.
+//
+// A failing job stays for three ticks, so the steps of a second failing id can move it until its history shows no
+// failure. It then counts as healthy, and may move a healthy id once.
 func Probation(history []highlander.LeaseEnd) time.Duration {
 	if len(history) > 1 && history[0].Reason == highlander.ReasonMoved {
 		// A move does not renew a probation that is over, or the id would not count where spreading has put it.

@@ -170,10 +170,17 @@ func (c messagesRule) checkNewcomersReport(id string, o *Outage) {
 		unreached := Span{p.From, p.From + reportAfter + messageDelay}
 		own := filter(sent, func(m *Message) bool { return m.Process == p })
 		isNewcomer := o.Only == nil && o.Cause == "" && p.From > o.From && o.covers(unreached) && p.serving().covers(unreached)
+		isNewcomer = isNewcomer && (len(own) > 0 || !c.hasFinished(id, o.From)) // a finished id needs no holder
 		if isNewcomer && (len(own) > 1 || len(own) == 0 && !c.isReportedByItsHost(id, p, c.untilReconnected(o))) {
 			c.failf(id, o.To, "%v has started in the outage, and reports it %d times", p, len(own))
 		}
 	}
+}
+
+// hasFinished reports whether an id is a worker whose last run before t is not to be restarted.
+func (c messagesRule) hasFinished(id string, t time.Duration) bool {
+	runs := c.runsBefore(id, t)
+	return len(runs) > 0 && slices.ContainsFunc(c.program.Workers, func(w Worker) bool { return w.ID == id && w.isDone(last(runs)) })
 }
 
 // isReportedByItsHost reports whether an embedded node of the host of p has sent an error of an id during a span.
@@ -278,12 +285,17 @@ func (c messagesRule) isLastWordOfShutdown(m *Message) bool {
 	return c.cluster.Kind == Embedded && m.Kind == problems.NoHolder && !m.IsRecovery && isLast
 }
 
-// endedWithoutReporter reports whether a crash loop began after another process was killed, and ended before a new
-// reporter could take over from that process: see docs/design/life-of-a-message.md.
+// endedWithoutReporter reports whether a failure began after the last round of a process that was killed, and ended
+// before a new reporter could take over from that process: see docs/design/life-of-a-message.md.
 func (c messagesRule) endedWithoutReporter(m *Message) bool {
-	return m.Kind == problems.CrashLoop && m.IsImmediate && slices.ContainsFunc(c.Processes, func(p *Process) bool {
-		vacancy := Span{p.To, p.To + c.cluster.ttl() + handOverTime + roundInterval}
-		hasRecovered := func(r *Run) bool { return r.From >= m.At && r.covers(Span{vacancy.To - minRecoveryTime, vacancy.To}) }
+	return m.IsImmediate && slices.ContainsFunc(c.Processes, func(p *Process) bool {
+		vacancy := Span{p.To - roundInterval, p.To + c.cluster.ttl() + handOverTime + roundInterval}
+		hasRecovered := func(r *Run) bool {
+			if m.Kind == problems.RunFailed {
+				return r.From >= m.At && r.Ending == Returned && r.To <= vacancy.To
+			}
+			return m.Kind == problems.CrashLoop && r.From >= m.At && r.covers(Span{vacancy.To - minRecoveryTime, vacancy.To})
+		}
 		return p.Killed && vacancy.contains(m.At) && slices.ContainsFunc(c.runs[m.ID], hasRecovered)
 	})
 }

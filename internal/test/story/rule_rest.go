@@ -85,12 +85,16 @@ func (c restRule) settleTime() time.Duration {
 func (c restRule) checkMovesEnd(restsAt time.Duration) {
 	var spreadMoves []*Run
 	allowed := 0
+	troubledSpread := filter(c.children, func(child Child) bool { return child.Placement.Spread && c.isTroubled(child.ID) })
 	for _, child := range c.children {
 		leases := slices.CompactFunc(slices.Clone(c.runs[child.ID]), func(a, b *Run) bool { return a.Token == b.Token })
 		late := filter(leases, func(r *Run) bool { return r.LeaseSince > restsAt })
 		switch troubled := c.isTroubled(child.ID); {
 		case troubled && child.Placement.Spread:
 			allowed += 2 * (1 + c.countLongLeases(leases))
+			if len(troubledSpread) > 1 && len(late) > 0 && late[0].isJob() { // see placement.Probation
+				allowed += len(late) / highlander.MaxHistory
+			}
 		case troubled:
 		case child.Placement.Spread:
 			spreadMoves = append(spreadMoves, late...)

@@ -66,8 +66,9 @@ func (c ticksRule) checkNextAttempts(job Job, attempts []*Run, available availab
 			}
 		case r.outcome() != cron.Interrupted && r.isFailure() && failures < job.Retries:
 			failures++
-			due = Span{r.To, available.deadline(r.To + job.retryPause(failures))}
-			if due.To >= job.tickAfter(r.Tick) || c.reportedBy(job, r.Process, r.To) > r.To+noticeTime {
+			retry := r.To + job.retryPause(failures)
+			due = Span{r.To, available.deadline(retry)}
+			if due.To >= job.tickAfter(r.Tick) || c.reportedBy(job, r.Process, r.To) > r.To+noticeTime || c.mayBeLost(job, retry) {
 				continue
 			}
 		default:
