@@ -102,13 +102,16 @@ func (e *embedded) join(ctx context.Context, name string) (node, func()) {
 	return e.joinOn(ctx, Host(name).machine(), name)
 }
 
+func (e *embedded) usersPerFolder() int {
+	if e.config.NoPorts {
+		return 1
+	}
+	return 2 // in a deploy with Surge, the new process waits for the folder of the old one
+}
+
 func (e *embedded) joinOn(ctx context.Context, machine int, name string) (_ node, crash func()) {
 	port := e.network.Listen(firstPort(machine))
-	usersPerFolder := 2 // in a deploy with Surge, the new process waits for the folder of the old one
-	if e.config.NoPorts {
-		usersPerFolder = 1
-	}
-	folder, leaveFolder := e.folders.take(owner{machine, name}, usersPerFolder)
+	folder, leaveFolder := e.folders.take(owner{machine, name}, e.usersPerFolder())
 	n := &embeddedNode{machine: machine, isIdle: name == idleName}
 	var ended sync.Once
 	n.end = func(since time.Duration) {

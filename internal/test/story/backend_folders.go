@@ -59,6 +59,23 @@ func (f *folders) take(o owner, maxUsers int) (path string, leave func()) {
 	return link, func() { f.leave(d, link) }
 }
 
+// losesOneInRestart reports whether a folder that is in use would stay unused if all processes started again, because
+// those take their owner's first folders.
+func (f *folders) losesOneInRestart(maxUsers int) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, owned := range f.of {
+		users := 0
+		for _, d := range owned {
+			users += len(d.links)
+		}
+		if slices.ContainsFunc(owned[(users+maxUsers-1)/maxUsers:], func(d *folder) bool { return len(d.links) > 0 }) {
+			return true
+		}
+	}
+	return false
+}
+
 // leave removes the link of a process, and drops its lock.
 func (f *folders) leave(d *folder, link string) {
 	f.mu.Lock()

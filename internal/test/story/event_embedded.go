@@ -117,9 +117,12 @@ func (w *world) listingTime(hosts []Host) (d time.Duration) {
 	return d
 }
 
-// waitForLostFolder returns how long a cluster that stops now may wait, after its restart, for the
-// folder of a replica that was killed for good.
+// waitForLostFolder returns how long a cluster that stops now may wait, after its restart, for a
+// folder that no process takes again, such as that of a replica that was killed for good.
 func (w *world) waitForLostFolder() (wait time.Duration) {
+	if e := w.backend.(*embedded); e.folders.losesOneInRestart(e.usersPerFolder()) {
+		return folderWait
+	}
 	w.record(func(j *Journal) {
 		for i, span := range j.Events {
 			if kill, ok := j.Story.Events[i].Action.(Kill); ok && kill.RestartAfter == 0 && span.extended(deadFolderTime+handOverTime).contains(now()) {

@@ -57,6 +57,7 @@ func (c messagesRule) wasGatheredWithInterruption(id string, calls []*Message) b
 func (c messagesRule) mayEndAHang(m *Message, calls []*Message) bool {
 	tick := m.Failure.Tick.Sub(epoch)
 	hasHung := slices.ContainsFunc(c.program.Jobs, func(job Job) bool { return job.ID == m.ID && m.At-tick >= hangsAfterTicks*job.Every })
+	calls = filter(calls, func(call *Message) bool { return !call.isOfOutage() })
 	return slices.ContainsFunc(calls, func(call *Message) bool {
 		return call.Kind == problems.RunHangs && (call.At > tick || hasHung && call == last(calls) && !call.IsRecovery)
 	})

@@ -81,7 +81,7 @@ func isSlow(job Job, runs []*Run, t time.Duration) bool {
 
 // isFinal reports whether the last of the runs of a job, which has failed, has used up its retries.
 func (c statusRule) isFinal(job Job, runs []*Run) bool {
-	return len(filter(runs, func(r *Run) bool { return r.Tick == last(runs).Tick && r.isFailure() })) > job.Retries
+	return c.countFailures(job, filter(runs, func(r *Run) bool { return r.Tick == last(runs).Tick })) > job.Retries
 }
 
 // checkCrontabStatus checks the name of the crontab or one of its jobs. Their commands are sound, so

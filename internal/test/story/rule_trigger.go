@@ -25,7 +25,8 @@ func (c triggerRule) checkWait(job Job, w *Wait) {
 	})
 	if len(attempts) > 0 {
 		r := last(attempts)
-		if by := c.reportedBy(job, r.Process, r.To) + waitLag; r.Ending == Returned && by < min(w.To, c.Quiet.To) {
+		inspection := w.Asked.length() // the trigger has made one, which can take up to probeTime
+		if by := c.reportedBy(job, r.Process, r.To) + waitLag + inspection; r.Ending == Returned && by < min(w.To, c.Quiet.To) {
 			c.failf(job.ID, by, "the wait goes on, though run %d has succeeded", r.Number)
 		}
 	}
