@@ -37,6 +37,9 @@ func (c *crontabRule) holdsUp(line Line, earlier, r *Run) bool {
 	if earlier.From > r.From && c.lineWasBusy(line, Span{earlier.Tick, r.From}) { // it could not start
 		return false
 	}
+	if earlier.From < r.Tick && c.isHeldBack(line, r.Tick) { // on time, r would not have waited either
+		return false
+	}
 	// An edit leaves behind the runs that the line does not wait for itself.
 	mayBeRemoved := line.Only != 0 || (line.Edited && line.Overlap)
 	return !mayBeRemoved && !c.mayHaveWaitedForServer(earlier)
@@ -57,10 +60,7 @@ func (c *crontabRule) turnOf(line Line, tick, deadline time.Duration, available 
 	isOnTime := slices.ContainsFunc(c.runs[line.ID], func(r *Run) bool {
 		return r.Tick >= tick && r.LeaseSince < tick-handOverTime && c.outageOf(r.Process, saving) == nil
 	})
-	isHeldBack := slices.ContainsFunc(c.Unmounts, func(u Unmounted) bool {
-		return line.NeedsMount && u.extended(highlander.DefaultEligibilityInterval).contains(tick)
-	})
-	if isOnTime && !isHeldBack {
+	if isOnTime && !c.isHeldBack(line, tick) {
 		return deadline
 	}
 
@@ -70,6 +70,13 @@ func (c *crontabRule) turnOf(line Line, tick, deadline time.Duration, available 
 		}
 	}
 	return deadline
+}
+
+// isHeldBack reports whether the crontab's check may have put a tick off.
+func (c *crontabRule) isHeldBack(line Line, tick time.Duration) bool {
+	return line.NeedsMount && slices.ContainsFunc(c.Unmounts, func(u Unmounted) bool {
+		return u.extended(highlander.DefaultEligibilityInterval).contains(tick)
+	})
 }
 
 // checkNoneOverdue requires that no job with a holder is overdue: it is paused, or waits for its turn.

@@ -38,7 +38,7 @@ func (c messagesRule) checkCallsAlternate(calls, messages []*Message) {
 		case m.IsRecovery && (i == 0 || !mayRepeat):
 			c.failf(m.ID, m.At, "--notify hears of a recovery from %q alone", m.Kind)
 		case m.IsRecovery:
-		case i > 0 && !calls[i-1].IsRecovery && !mayRepeat && !c.tellsOfNewFailure(m, calls[i-1]):
+		case i > 0 && !calls[i-1].IsRecovery && !mayRepeat && !c.tellsOfNewFailure(m, calls[i-1]) && !isOvertaken(m, calls[i-1]):
 			c.failf(m.ID, m.At, "--notify hears of %q again, after %s", m.Kind, clock(calls[i-1].At))
 		case len(messages) == 0 || messages[0].At > m.At:
 			c.failf(m.ID, m.At, "--notify hears of %q, which --on-failure does not know", m.Kind)
@@ -46,6 +46,11 @@ func (c messagesRule) checkCallsAlternate(calls, messages []*Message) {
 			open++
 		}
 	}
+}
+
+// isOvertaken reports whether a call had to be repeated, and the call about a later failure has got through first.
+func isOvertaken(m, before *Message) bool {
+	return m.Retries > 0 && !m.isOfFailure() && before.isOfFailure() && m.Failure.Since.Before(before.Failure.Since)
 }
 
 // mayBeUnsaved reports whether a node has died or lost its cluster around a call.
