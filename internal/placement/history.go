@@ -25,8 +25,8 @@ const (
 // the last one has failed: see [Surplus]. An id that fails everywhere goes from node to node. If it
 // counted as healthy, each of its steps would move a healthy id.
 //
-// A failing job stays for three ticks, so the steps of a second failing id can move it until its history shows no
-// failure. It then counts as healthy, and may move a healthy id once.
+// The history is short, so repeated moves can push a failure out of it. The id then counts as healthy
+// until it fails again. This happens to a failing job while a second id fails everywhere.
 func Probation(history []highlander.LeaseEnd) time.Duration {
 	if len(history) > 1 && history[0].Reason == highlander.ReasonMoved {
 		// A move does not renew a probation that is over, or the id would not count where spreading has put it.
