@@ -191,16 +191,25 @@ func TestRunThatFailsWhileTheMessageIsSentIsNotHidden(t *testing.T) {
 	p.expect(time.Minute)
 }
 
-// The job shares the cluster's database, whose lock makes the run fail and keeps the failure from being stored.
-func TestFailureThatIsNotStoredKeepsItsText(t *testing.T) {
-	p := newPager(t, "sync")
+// The jobs share the cluster's database, whose lock makes their runs fail and keeps the failures from being stored.
+func TestFailuresThatAreNotStoredKeepTheirText(t *testing.T) {
+	p := newPager(t, "backup", "sync")
 	p.members = []highlander.Member{{Node: "a#1", SilentSince: p.now}, {Node: p.self}}
 	p.expect(interval)
 	if kind := p.problemOf(keyOf(p.ids["sync"])).Kind; kind != problems.HolderSilent {
 		t.Fatalf("the problem is %q", kind)
 	}
 
-	f := highlander.Failure{Time: p.now, Since: p.now, Tick: p.now, Node: "a#1", InRow: 1, Error: "exit 3"}
-	p.alertOnSentRuns(map[string]Message{"sync": ofFailure("sync", cronline.Source{}, f, false)})
-	p.expect(interval, "sync: last run failed on a: exit 3")
+	runs := map[string]Message{}
+	for _, id := range p.program.IDs {
+		f := highlander.Failure{Time: p.now, Since: p.now, Tick: p.now, Node: "a#1", InRow: 1, Error: id + " is locked out"}
+		runs[id] = ofFailure(id, cronline.Source{}, f, false)
+	}
+	p.alertOnSentRuns(runs)
+	m := p.expect(gatherTime+2*interval, "backup: last run failed")[0]
+	for id := range runs {
+		if !strings.Contains(m.Text, runs[id].Failure.Error) {
+			t.Errorf("the message lacks the error of %s: %q", id, m.Text)
+		}
+	}
 }

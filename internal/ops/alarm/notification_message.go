@@ -99,12 +99,11 @@ func (t *tracker) describe(k key, kind problems.Kind) (_ idProblem, found bool) 
 	}
 
 	f := id.Failure
-	if own := t.lastSent; own.ID == id.ID && own.ID != "" && (f == nil || own.Failure.Time.After(f.Time)) {
+	if own, isSent := t.lastSent[id.ID]; isSent && (f == nil || own.Failure.Time.After(f.Time)) {
 		f = &own.Failure // this node's latest failure is not in the cluster report yet
 	}
 	if f == nil || kind != kindOf(*f, kind == problems.Failed) || p.Kind == kind && f.InRow == 0 {
-		// Another error must not stand in for a failure, which an outage may have kept out of the cluster report.
-		return s, p.Severity == problems.Error && (p.Kind == kind || !isFailure(kind))
+		return s, p.Severity == problems.Error
 	}
 
 	s.failure, s.since = f, cmp.Or(f.Since, f.Time)

@@ -2,6 +2,7 @@ package alarm
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -58,7 +59,7 @@ type tracker struct {
 	failedRunAt  map[string]time.Time // the time of each id's failed run in the previous cluster report, or zero
 	recoveredAt  map[key]time.Time    // when --notify was told of an id's recovery; kept for relapseTime
 
-	lastSent Message // the last failure that this node passed directly to --on-failure
+	lastSent map[string]Message // by id, the last failure that this node passed directly to --on-failure
 
 	// These fields are derived from the latest cluster report. They are zero while the cluster does not answer.
 	assessment  problems.Assessment
@@ -79,7 +80,7 @@ type idProblem struct {
 
 func newTracker(p Program, self string) *tracker {
 	return &tracker{
-		program: p, self: self,
+		program: p, self: self, lastSent: map[string]Message{},
 		passingSince: map[key]time.Time{}, failingSince: map[key]time.Time{}, recoveredAt: map[key]time.Time{},
 	}
 }
@@ -142,7 +143,7 @@ func (t *tracker) observeError(now time.Time, err error) []Message {
 // finding the failure in a cluster report, because a worker may use the same database as the cluster. An outage
 // of that database then makes the worker fail, and also keeps the failure from being stored.
 func (t *tracker) observeSent(m Message) {
-	t.lastSent = m
+	t.lastSent[m.ID] = m
 	k := cronline.KeyOf(m.ID, nil)
 	if t.role == reporter && !t.isCovered(k, m.Failure, nil) {
 		t.add(m, k)
@@ -244,6 +245,7 @@ func (t *tracker) alertOnSentRuns(runs map[string]Message) {
 	if t.role != reporter {
 		return
 	}
+	maps.Copy(t.lastSent, runs)
 	for _, id := range t.assessment.IDs {
 		if m, isSent := runs[id.ID]; isSent && !t.isCovered(keyOf(id), m.Failure, id.Checkpoint) {
 			t.add(m, keyOf(id))
