@@ -6,14 +6,16 @@ import (
 	"highlander/internal/hooks"
 )
 
-// minDropoutGap is how far apart two dropouts are at least. A node can be seen to return more than once.
+// minDropoutGap is the shortest time between two dropouts that count separately. It is needed because a
+// node's return from a single dropout can be observed more than once.
 const minDropoutGap = 3 * time.Second
 
-// Dropouts decides whether a node is sick. A node drops out when it is cut off or stalled for long enough to lose
-// its leases, whether it has any or not, while another node stays connected. After two dropouts within
-// [hooks.DemotionAfterFailure], it goes last for all ids until that time has passed without another dropout.
+// Dropouts decides whether a node is sick. A node drops out when it is cut off or stalled for long enough to
+// lose its leases, while another node stays connected. That also applies to a node that holds no lease. After
+// two dropouts within [hooks.DemotionAfterFailure], the node is sick: it ranks last for all ids until it has
+// had no dropout for that long.
 type Dropouts[T Instant] struct {
-	recentUntil T // until then, the next dropout is a repetition
+	recentUntil T // a further dropout before this time makes the node sick
 	lastUntil   T
 }
 
@@ -26,8 +28,8 @@ func (d *Dropouts[T]) Note(now T) {
 	}
 }
 
-// IsRecent reports whether another dropout would make the node go last.
+// IsRecent reports whether the last dropout is so recent that another dropout would make the node sick.
 func (d *Dropouts[T]) IsRecent(now T) bool { return now < d.recentUntil }
 
-// LastUntil returns when the node stops going last, or zero if it never did.
+// LastUntil returns the end of the period in which the node ranks last, or zero if there was no such period.
 func (d *Dropouts[T]) LastUntil() T { return d.lastUntil }

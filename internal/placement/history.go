@@ -21,9 +21,9 @@ const (
 	maxFailureGap = time.Hour
 )
 
-// Probation returns for how long a new lease of an id is spread apart from the healthy ids, because
-// the last one has failed: see [Surplus]. An id that fails everywhere goes from node to node. If it
-// counted as healthy, each of its steps would move a healthy id.
+// Probation returns how long a new lease of an id is on probation because an earlier lease has failed. Ids on
+// probation are spread separately from the healthy ids: see [Surplus]. An id that fails everywhere moves from
+// node to node. If it counted as healthy, each of those moves would displace a healthy id.
 //
 // The history is short, so repeated moves can push a failure out of it. The id then counts as healthy
 // until it fails again. This happens to a failing job while a second id fails everywhere.

@@ -111,7 +111,7 @@ type Candidate[T Instant] struct {
 	WaitingSince T
 	ArrivedAt    T // when the node joined, or came back after it was gone
 	Inherited    T // it goes last until then for an earlier process of its host: see InheritedDemotion
-	SickUntil    T // it goes last until then for all ids: see Dropouts
+	SickUntil    T // the node is sick, and ranks last for all ids, until then: see Dropouts
 }
 
 // LastUntil returns when the candidate stops going last, which may be when it began to wait.

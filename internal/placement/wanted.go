@@ -8,8 +8,8 @@ import (
 	"highlander/internal/hooks"
 )
 
-// WithWantedIDs returns a report with its ids sorted, and with those that only ineligible members want. Such a
-// member does not ask for the lease, so the cluster may have no record of its id.
+// WithWantedIDs adds to a report the ids that only ineligible members want, and sorts the report's ids. An
+// ineligible member does not ask for the lease, so the cluster may have no record of the id.
 //
 // Programs rely on the first entry in the history of a vacant id, so an id that was never held gets a
 // placeholder: see [highlander.IDStatus.History].
