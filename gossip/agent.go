@@ -102,10 +102,10 @@ func (a *agent) run() {
 	}
 }
 
-// turn runs all inputs. A long pause since the last turn is a stall: the process was frozen or
-// starved. For the protocol, a long turn counts only as starvation, because recovering from a stall
-// takes work, and could make the next turn long, too. But the other nodes do not wait beyond the
-// patience, wherever the process was frozen.
+// turn runs all inputs. A long pause since the last turn is a stall: the process was frozen or starved. A
+// long turn is normally reported to the protocol only as starvation, because recovering from a stall takes
+// work, and could make the next turn long, too. But a turn does count as a stall if it and the following
+// pause outlast the patience: the other nodes may then have timed this node out.
 func (a *agent) turn() {
 	// Take the inputs before reading the time. A message that is dated before its arrival would push the cluster's
 	// clock ahead, and a ping would seem to be answered earlier than it was (rule Last contact).

@@ -104,9 +104,9 @@ func (c *Cluster) noteReach(p coordinator.Peer, err error) {
 
 // checkReachBack returns why this node must not answer a node that it has just failed to reach, or nil.
 //
-// Behind a firewall, a node can still greet the others. The answers would keep its quorum, and its
-// greetings would keep it a member. If it is the oldest, all would wait for a coordinator to which none
-// can connect.
+// Behind a firewall, a node can still greet the others. The answers would keep its quorum, and its greetings
+// would keep it a member. If it is first in line to be the coordinator, all would wait for a coordinator to
+// which none can connect.
 func (c *Cluster) checkReachBack(p coordinator.Peer) error {
 	if c.cfg.Quorum <= 1 || !c.unreached.has(p) {
 		return nil

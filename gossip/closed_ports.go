@@ -26,7 +26,8 @@ type closedPorts struct {
 	ports map[nodePort]closedPort
 }
 
-// nodePort includes the name, because containers on different hosts may all have the same private address.
+// nodePort identifies the port of a node. The address alone is not enough, because containers on different
+// hosts may all have the same private address.
 type nodePort struct{ node, addr string }
 
 type closedPort struct {
@@ -95,7 +96,8 @@ func (c *Cluster) watchPorts() {
 	}
 }
 
-// probePorts connects to the members on other hosts, if this is the oldest node of its host.
+// probePorts connects to the members on other hosts. Only one node of each host does so: the first in the
+// list of members.
 func (c *Cluster) probePorts() {
 	s := c.agent.state()
 	if oldest := slices.IndexFunc(s.members, s.self.SameHost); s.members[oldest].Name != c.name {

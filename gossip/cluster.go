@@ -13,11 +13,11 @@
 //		Ports:  8, // for up to eight processes on each
 //	})
 //
-// hashicorp/memberlist does membership and failure detection. The oldest node is the
-// coordinator: it keeps the list of all leases (docs/design/embedded-protocol.md). Each side of a
-// netsplit has a coordinator and runs the child, the smaller side only after 30 seconds; when the
-// network heals, the holder on the smaller side stops with highlander.ErrConflict. With
-// [Config.Quorum], the smaller side runs no child (docs/clusters/embedded.md).
+// hashicorp/memberlist does membership and failure detection. One node is the coordinator: it keeps
+// the list of all leases (docs/design/embedded-protocol.md). Each side of a netsplit has a
+// coordinator and runs the child, the smaller side only after 30 seconds; when the network heals,
+// the holder on the smaller side stops with highlander.ErrConflict. With [Config.Quorum], the
+// smaller side runs no child (docs/clusters/embedded.md).
 package gossip
 
 import (
@@ -318,9 +318,9 @@ func (c *Cluster) Acquire(ctx context.Context, id string, opts highlander.Acquir
 	}
 }
 
-// SpreadQuietTime implements [highlander.Placer]. The oldest node, called the coordinator, does the
-// placement for the whole cluster. So [highlander.Placement] has no effect while the coordinator
-// runs a version of Highlander that does not support placement.
+// SpreadQuietTime implements [highlander.Placer]. The coordinator does the placement for the whole
+// cluster. So [highlander.Placement] has no effect while the coordinator runs a version of
+// Highlander that does not support placement.
 func (c *Cluster) SpreadQuietTime() time.Duration { return placement.QuietTime }
 
 // Lookup implements highlander.Cluster. It asks the coordinator.

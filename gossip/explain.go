@@ -57,8 +57,9 @@ func markSilent(present []coordinator.Peer, silent []coordinator.SilentPeer) (me
 	return members, missing
 }
 
-// explainTimeout returns why this node has got no answer from a coordinator that knows all leases. last
-// is the coordinator's last answer, if any. It comes first, because a follower could only blame the coordinator.
+// explainTimeout returns why this node has got no answer from a coordinator that knows all leases. last is
+// the coordinator's last answer, if any. The error names the nodes in last.Awaited if there are any, because
+// a follower usually knows only that it is waiting for the coordinator.
 func (c *Cluster) explainTimeout(last answer) error {
 	awaited := make(chan []string, 1)
 	if len(last.Awaited) > 0 {

@@ -138,7 +138,8 @@ func (c *Cluster) SetClock(to time.Time) {
 	c.agent.do(func() { c.agent.node.Heard(c.agent.state().self, to.UnixNano()) })
 }
 
-// Stall blocks the agent of c until wake is called. For the leases of c, the stall lasts an hour longer.
+// Stall blocks the agent of c until wake is called. It also backdates the agent's last turn by an hour, so
+// that the leases of c are in doubt at once.
 func (c *Cluster) Stall() (wake func()) {
 	blocked, woken := make(chan struct{}), make(chan struct{})
 	c.agent.post(func() {
@@ -150,5 +151,5 @@ func (c *Cluster) Stall() (wake func()) {
 	return func() { close(woken) }
 }
 
-// IsInDoubt reports whether a start under the lease would have to wait for the coordinator.
+// IsInDoubt reports whether a child could start under l only after the coordinator has confirmed the lease.
 func IsInDoubt(l highlander.Lease) bool { return l.(*clusterLease).isInDoubt() }

@@ -24,7 +24,7 @@ const lastWriteTimeout = 5 * time.Second
 // stateFolder carries out the writes of the coordinator.Node, in a goroutine of its own, so that a
 // slow disk delays no lease. A nil stateFolder is that of a node without one.
 type stateFolder struct {
-	dir      *statedir.Dir    // nil until the takeover has succeeded; only for the goroutine after start
+	dir      *statedir.Dir    // nil while a takeover is pending; after start, only the goroutine uses it
 	content  statedir.Content // until start
 	takeover *folderTakeover  // nil unless another process had locked the folder at the start
 	optional bool

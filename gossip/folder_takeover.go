@@ -18,24 +18,26 @@ const (
 	maxLookPause   = 20 * time.Millisecond
 )
 
-// folderTakeover is the state of a node that has started while another process had locked its folder. That is
-// normal in a deploy that starts the new process first, or when a migration waits for another on the same host.
+// folderTakeover is the state of a node whose state folder was locked by another process when the node
+// started. That is normal in a deploy that starts the new process first, or when a migration waits for
+// another migration on the same host.
 //
-// The lock's owner is usually a member of the cluster, and then writes all records to the folder. This node takes
-// the folder over as soon as the lock is free (rule Inherited folder). A second folder would be simpler, but after
-// a rollback, release 0.8 would read the outdated one.
+// The lock's owner is usually a member of the cluster, and then writes all records to the folder. This node
+// takes the folder over as soon as the lock is free (rule Inherited folder). Using a second folder would be
+// simpler, but after a rollback, release 0.8 would read the first folder, which would be outdated.
 type folderTakeover struct {
 	locked *statedir.Locked
 
-	// hasNoWriter is set while no member of this node's cluster, including this node, has the folder.
+	// hasNoWriter is set while neither this node nor any other member of its cluster writes to the folder.
 	hasNoWriter atomic.Bool
 
-	// overdue is the last save for which awaitSave has waited in vain, or nil.
+	// overdue is the last save for which awaitSave has timed out, or nil.
 	overdue atomic.Pointer[coordinator.Version]
 }
 
-// expectsSaves reports whether a save can be expected to appear in the folder. After one has not, the lock's owner may be
-// frozen or have a bad disk, and a wait for each further save would cost a job its ticks.
+// expectsSaves reports whether a new save can be expected to appear in the folder. It returns false if the
+// folder has no writer, or still lacks an overdue save. The lock's owner may then be frozen or have a bad
+// disk, and waiting for each further save would make a job miss its ticks.
 func (t *folderTakeover) expectsSaves() bool {
 	overdue := t.overdue.Load()
 	return !t.hasNoWriter.Load() && (overdue == nil || t.locked.Includes(*overdue))
@@ -79,7 +81,7 @@ func (f *stateFolder) awaitLock(a *agent) (_ *statedir.Dir, _ statedir.Content, 
 			pause = reopen.Next()
 		}
 
-		// An owner that shuts down leaves the cluster before its last write.
+		// Allow for a delay, because a lock's owner that shuts down leaves the cluster before its last write.
 		hasNoWriter := time.Since(writtenAt) > coordinator.SlowWrite
 		t.hasNoWriter.Store(hasNoWriter)
 		if hasNoWriter {
@@ -95,10 +97,10 @@ func hasFolder(members []coordinator.Peer, id string) bool {
 	return slices.ContainsFunc(members, func(p coordinator.Peer) bool { return p.Folder.Has(id) })
 }
 
-// awaitSave is called for a save that was confirmed while this node had no folder. If the node is waiting for the
-// lock, awaitSave waits until the folder contains the save. Otherwise the save could be on no disk at all, between
-// the end of the lock's owner and the takeover. Like any other node's disk, the folder gets only
-// coordinator.SlowWrite (rule Bad disk).
+// awaitSave is called for a save that was confirmed while this node had no folder. If the node is waiting for
+// the lock, awaitSave waits until the folder contains the save. Otherwise a save that is made after the
+// lock's owner has exited, and before the takeover, could be on no disk at all. As for any other node's disk,
+// the wait ends without an error after coordinator.SlowWrite (rule Bad disk).
 func (f *stateFolder) awaitSave(ctx context.Context, v coordinator.Version) error {
 	if f == nil || !f.takeover.expectsSaves() {
 		return nil

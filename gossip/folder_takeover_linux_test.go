@@ -57,7 +57,8 @@ func TestSaveWaitsUntilTheFolderIsTakenOver(t *testing.T) {
 	recordFile(t, a.cfg.State, "id")
 }
 
-// A frozen owner looks the same, but would take a second process.
+// The test also stands for a frozen owner of the lock, which has the same effect but would need a second
+// process.
 func TestOwnerThatCannotWriteDelaysOnlyOneSave(t *testing.T) {
 	t.Parallel()
 	w := newFolderWorld(t)

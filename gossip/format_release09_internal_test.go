@@ -11,9 +11,9 @@ import (
 	"highlander/internal/test/suite"
 )
 
-// These tests pin what release 0.9 has added to the protocol. After a rename, the nodes of a mixed cluster would
-// treat each other like nodes of 0.8, which the tests with real processes do not notice. TestParseMeta covers
-// the metadata.
+// These tests pin what release 0.9 has added to the protocol. If one of these fields were renamed, the nodes
+// of a mixed cluster would treat each other like nodes of 0.8, and the tests with real processes would not
+// notice. TestParseMeta covers the metadata.
 
 func TestPingsAndQuestionsOfRelease09Stay(t *testing.T) {
 	checkJSONStays(t, `{"HasLoss":true}`, ping{HasLoss: true})
@@ -27,7 +27,7 @@ func TestPingsAndQuestionsOfRelease09Stay(t *testing.T) {
 	}
 }
 
-// Release 0.9 has encoded the file. Never generate it again.
+// The file in testdata was encoded by release 0.9. Never regenerate it.
 func TestPacketOfRelease09IsRead(t *testing.T) {
 	file, err := os.Open("testdata/packet-0.9.gob")
 	suite.Must(t, err)

@@ -24,9 +24,8 @@ var (
 // asker sends a question to the coordinator.
 type asker func(question) (answer, error)
 
-// Inspect implements [highlander.Inspector]. It asks the coordinator, which is the oldest node. If
-// the coordinator runs a version of Highlander that keeps no history, the report has only the ids
-// that have a holder.
+// Inspect implements [highlander.Inspector]. It asks the coordinator. If the coordinator runs a
+// version of Highlander that keeps no history, the report has only the ids that have a holder.
 func (c *Cluster) Inspect(ctx context.Context) (highlander.Report, error) {
 	return inspect(func(q question) (answer, error) {
 		a, err := c.lookUpPages(ctx, q)
@@ -49,12 +48,11 @@ func (c *Cluster) publishHint(text string) {
 }
 
 // Forget implements [highlander.Inspector]. The error matches [errors.ErrUnsupported] if the
-// coordinator (the oldest node) runs a version of Highlander that keeps no history.
+// coordinator runs a version of Highlander that keeps no history.
 func (c *Cluster) Forget(ctx context.Context, id string) error { return forget(id, c.asker(ctx)) }
 
 // Send implements [highlander.MessageSender]. The error matches [errors.ErrUnsupported] if the
-// holder or the coordinator (the oldest node) runs a version of Highlander that does not support
-// messages.
+// holder or the coordinator runs a version of Highlander that does not support messages.
 func (c *Cluster) Send(ctx context.Context, id, message string) error {
 	return send(id, message, c.asker(ctx))
 }

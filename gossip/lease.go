@@ -30,7 +30,7 @@ type clusterLease struct {
 	stopWithin time.Duration
 	endedAt    atomic.Int64 // boottime.Now at which the time to stop began; zero while the lease lasts
 
-	confirmedAt atomic.Int64 // boottime.Now at which the coordinator granted or last confirmed the lease
+	confirmedAt atomic.Int64 // when the coordinator granted or last confirmed the lease, as boottime.Now
 
 	inheritedFailure *highlander.Failure // set before granted is closed
 	wasForgotten     bool                // likewise

@@ -37,12 +37,14 @@ type question struct {
 	Message string `json:",omitempty"` // for the holder of ID
 	Nonce   uint32 `json:",omitempty"` // tells Message from an earlier one with the same text
 
-	// Within shortens lookupWithin, if it is positive. Release 0.8 and earlier ignore it.
+	// Within, if positive, lowers the time limit lookupWithin for this question. Release 0.8 and earlier ignore
+	// it.
 	Within time.Duration `json:",omitempty"`
 }
 
-// within returns q with a time limit that lets the node say what it waits for before ctx ends. Only a report needs
-// that, because it is the second question within the command's time-out.
+// within returns q with a time limit that ends shortly before ctx does, so that the node that is asked can
+// still reply with what it is waiting for. Only Inspect needs the limit: it is the command's second question,
+// so part of the command's time-out is already used up.
 func (q question) within(ctx context.Context) question {
 	if deadline, ok := ctx.Deadline(); ok && q.Inspect {
 		q.Within = time.Until(deadline) * 9 / 10
@@ -73,7 +75,8 @@ type answer struct {
 	Warnings map[string]highlander.MemberWarnings // with Inspect, by the name of the node
 	Isolated bool                                 // the node that was asked is still joining, or is on a side that has to wait
 
-	// Awaited has the nodes for which the coordinator waits, unless Known. Release 0.8 and earlier do not send it.
+	// Awaited names the nodes for which the coordinator waits. It is set only if Known is false. Release 0.8 and
+	// earlier do not send it.
 	Awaited []string
 
 	from string // the address of the node that was asked

@@ -14,8 +14,8 @@ import (
 	"highlander/internal/test/suite"
 )
 
-// forwardInTurn returns an address that passes its first connections on to addrs, one to each. It does not answer
-// any further connection, like a node behind a bad link.
+// forwardInTurn returns an address that forwards its first connection to addrs[0], its second to addrs[1],
+// and so on. It does not answer any further connection, like a node behind a bad link.
 func forwardInTurn(t *testing.T, addrs ...string) string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	suite.Must(t, err)

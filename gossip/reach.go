@@ -44,7 +44,7 @@ func (c *Cluster) greet(within time.Duration, addr string, g greeting) (greeting
 		return greeting{}, err
 	}
 	_ = s.Close()
-	c.closedPorts.remove(addr) // not after the connect: the wrong node may answer at a private address
+	c.closedPorts.remove(addr) // only after the handshake: the wrong node may answer at a private address
 	return s.peer, nil
 }
 

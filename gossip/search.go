@@ -162,7 +162,7 @@ func (s *search) visitLost(n lostNode) bool {
 	case s.c.isMemberAt(n.Addr):
 		return s.c.isMember(n.Name) // another member has not answered, so the next round asks again
 	case r.node.Name == n.Name:
-		return false // the coordinator takes it back only when its claims arrive
+		return false // it has answered, but the coordinator takes it back only when its claims arrive
 	case r.kind != found:
 		// Unlike a visit, a check tries relays. A third node may still reach the lost node, which would
 		// otherwise keep its quorum and stay missing here until the direct link is repaired. And

@@ -12,16 +12,18 @@ import (
 	"highlander/internal/sys/boottime"
 )
 
-// stalls records when the agent last stalled. Other nodes may have taken over during a stall, so a lease from before
-// it is in doubt until the coordinator has confirmed it (rule Confirm). A wait of a fixed length would not do, because
-// the next stall can use it up. All times are those of boottime.Now.
+// stalls records when the agent last stalled. Other nodes may have taken over during a stall, so a lease that
+// began before the stall is in doubt until the coordinator has confirmed it (rule Confirm). Waiting for a
+// fixed time instead would not be safe, because the node could spend that time in another stall. All times
+// are values of boottime.Now.
 type stalls struct {
 	tolerated time.Duration // the longest time between two turns of the agent that is not a stall
 	turnAt    atomic.Int64  // when the agent last began a turn
 	endedAt   atomic.Int64  // when the last stall ended
 	noted     chan struct{} // buffered; signals a new stall
 
-	// asking is held during a lookup. A node may have 100,000 leases, and asking for all at once could stall it again.
+	// asking is a semaphore that allows one lookup at a time. A node may have 100,000 leases, and looking them
+	// all up at once could stall the node again.
 	asking chan struct{}
 }
 
@@ -47,10 +49,11 @@ func (s *stalls) isOverdue(now time.Duration) bool {
 	return now-time.Duration(s.turnAt.Load()) > s.tolerated
 }
 
-// isInDoubt also detects a stall that the agent has not noted yet: on waking, the caller may run first.
+// isInDoubt reports whether the agent has stalled since l was granted or last confirmed. It also detects a
+// stall that the agent has not noted yet, because the caller may run before the agent when the process wakes.
 func (l *clusterLease) isInDoubt() bool {
 	s := l.agent.stalls
-	return s.isOverdue(boottime.Now()) || s.endedAt.Load() > l.confirmedAt.Load() // in the reverse order of noteTurn
+	return s.isOverdue(boottime.Now()) || s.endedAt.Load() > l.confirmedAt.Load() // reads in the reverse order of noteTurn's writes
 }
 
 // Confirm implements [hooks.Confirmer].
@@ -70,8 +73,9 @@ func (l *clusterLease) Confirm(ctx context.Context) bool {
 	return false
 }
 
-// isListed asks the coordinator whether l is the lease of its id. Coordinators of all releases answer only when they
-// have the claims of all nodes, and have resolved the conflicts between them.
+// isListed asks the coordinator whether l is still the current lease of its id. Coordinators of all releases
+// answer only when they have received the claims of all nodes, and have resolved the conflicts between those
+// claims.
 func (l *clusterLease) isListed(ctx context.Context) bool {
 	c, stalls := l.agent.c, l.agent.stalls
 	select {
@@ -83,16 +87,16 @@ func (l *clusterLease) isListed(ctx context.Context) bool {
 
 	askedAt := boottime.Now()
 	found, err := c.lookUp(ctx, question{ID: l.id})
-	// The answer may have waited through another stall. Accept it if that stall was too short for a take-over, or
-	// else a node that keeps stalling could never restart a child.
+	// Another stall may have delayed the answer, which could then be outdated. Accept the answer if the delay
+	// was too short for a take-over. Otherwise a node that keeps stalling could never restart a child.
 	isFresh := boottime.Now()-askedAt <= max(stalls.tolerated, c.cfg.Patience/2)
 	return err == nil && isFresh && slices.ContainsFunc(found.Holders, func(h coordinator.Holder) bool {
 		return h.Node == c.name && h.Token == l.Token()
 	})
 }
 
-// confirmAfterStalls confirms the leases after each stall, until ctx ends. A restart long after a stall then does not
-// depend on the coordinator.
+// confirmAfterStalls confirms the leases right after each stall, until ctx ends. A child that restarts long
+// after a stall then need not wait for the coordinator.
 func (a *agent) confirmAfterStalls(ctx context.Context) {
 	for {
 		select {

@@ -10,7 +10,8 @@ import (
 	"highlander/internal/test/suite"
 )
 
-// newHolder returns the lease of a coordinator whose turns the test runs.
+// newHolder returns a lease that the coordinator itself holds. The agent is not running: the test calls
+// agent.turn.
 func newHolder(t *testing.T, cfg Config) *clusterLease {
 	t.Helper()
 	c := &Cluster{name: "a", log: suite.Logger(), cfg: cfg}
@@ -57,7 +58,7 @@ func TestConfirmationNeedsAFreshAnswerWithTheLeasesToken(t *testing.T) {
 func TestCoordinatorThatWasFrozenWithinATurnAsksForAllClaims(t *testing.T) {
 	a := newHolder(t, Config{peerTimeout: time.Hour, Patience: time.Hour}).agent
 	follower := coordinator.Peer{Name: "b", Born: 2}
-	a.checks["b"] = new(check) // so that the agent starts none
+	a.checks["b"] = new(check) // so that the agent does not start a real check
 	a.node.Listed(follower)
 	a.node.Receive(a.node.Accept(), coordinator.Message{Hello: &coordinator.Hello{From: follower}})
 	a.turn()

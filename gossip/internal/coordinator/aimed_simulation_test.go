@@ -41,7 +41,7 @@ type aim struct {
 	restarts bool // processes end in each of the ways of aimedRun.endProcess, and may restart on the other side
 	freezes  bool
 	mixed    bool // the nodes of one machine do not step back, as with release 0.8
-	lossy    bool // one machine loses half of its pings, so that it steps back while it has its quorum
+	lossy    bool // one machine loses half of its pings, so it steps back without losing its quorum
 	skewed   bool // the clocks differ, so the cluster time jumps, and a new node may be the oldest
 	proxied  bool // see world.proxy; single links break too, and no stream goes around them
 	swings   bool // both coordinators of a split count on one node, which is the only one to change sides

@@ -239,9 +239,11 @@ func (d *detector) updateSlow(p *peer, isChecked bool, now time.Duration) (repor
 // lateAfter is how long the sole coordinator waits for a follower that its quorum does not need (rule Skip late).
 func (d *detector) lateAfter() time.Duration { return d.timeout / 8 }
 
-// awaitsReturn reports whether grants wait for a follower that is about to regain its quorum (rule Return). Its pings
-// are answered only after its Hello. Until then it withholds its claims or cannot use a lease, so an id that it has
-// just released would go to a node of lower priority. A sick node goes last anyway.
+// awaitsReturn reports whether grants must wait for a follower that is about to regain its quorum (rule
+// Return). The coordinator answers that follower's pings only after its Hello, so the follower regains its
+// quorum a moment later. Until then it withholds its claims or cannot use a lease. Without the wait, an id
+// that the follower has just released would go to a node of lower priority. Grants do not wait for a sick
+// node, which ranks last anyway.
 func (d *detector) awaitsReturn(peers []*peer, now time.Duration) bool {
 	return slices.ContainsFunc(peers, func(p *peer) bool {
 		since := p.follower.returningSince
@@ -249,7 +251,8 @@ func (d *detector) awaitsReturn(peers []*peer, now time.Duration) bool {
 	})
 }
 
-// updateLate recomputes which peers are late. maySkip says whether the coordinator can do without any peer.
+// updateLate recomputes which peers are late. No peer is late unless maySkip is true; see
+// Node.maySkipFollowers.
 func (d *detector) updateLate(peers []*peer, maySkip bool, now time.Duration) {
 	for _, p := range peers {
 		p.contact.late = maySkip && now-p.contact.claimsDueSince > d.lateAfter()

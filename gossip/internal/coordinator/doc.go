@@ -1,8 +1,9 @@
-// Package coordinator implements the protocol of the embedded cluster. The oldest node is the coordinator, and
-// the other nodes follow it. Each node sends the coordinator a claim for every id that it holds or waits for. The
-// coordinator grants a free id to the claim that placement prefers or, among equals, to the claim that has
-// waited longest. This is not consensus: there are no votes, terms or logs, and a new coordinator rebuilds its
-// state from the claims.
+// Package coordinator implements the protocol of the embedded cluster. One node is the coordinator, and the
+// other nodes follow it. The coordinator is the oldest node; with a quorum, a node counts its age anew when
+// it steps back (rules Oldest and Step back). Each node sends the coordinator a claim for every id that it
+// holds or waits for. The coordinator grants a free id to the claim that placement prefers or, among equals,
+// to the claim that has waited longest. This is not consensus: there are no votes, terms or logs, and a new
+// coordinator rebuilds its state from the claims.
 //
 // A [Node] is a state machine without goroutines, clocks or sockets. Its driver, package gossip or the
 // simulation in the tests, reports events to the Node, calls [Node.Ready], and performs the I/O that Ready

@@ -68,7 +68,8 @@ func TestFolderThatIsTakenOverDuringTheWaitBringsItsCheckpoints(t *testing.T) {
 	}
 }
 
-// The node's own checkpoint must not make up for the checkpoint that the folder has lost.
+// The mark counts one checkpoint, which the folder has lost. A checkpoint in the node's memory must not hide
+// that loss.
 func TestMarkOfATakenOverFolderIsComparedWithItsOwnRecords(t *testing.T) {
 	n := New(Peer{Name: "a"}, 0, PeerTimeout)
 	n.table.merge(Record{ID: "newer", Checkpoint: Checkpoint{Token: 1}}, 0)

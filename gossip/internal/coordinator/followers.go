@@ -29,7 +29,8 @@ type follower struct {
 	helloAt    time.Duration // when the peer sent that Hello
 	helloClock int64         // the same in the peer's cluster time, which never goes back
 
-	// returningSince is when the peer's Hellos began to set Contacts.IsReturning, or zero if the last one did not.
+	// returningSince is when the peer's Hellos began to set Contacts.IsReturning. It is zero if the last Hello
+	// did not set that field.
 	returningSince time.Duration
 
 	// stoppedLastAt is zero unless the peer has started on the state folder of the node that stopped last when

@@ -103,8 +103,9 @@ func (g *groups) canDecideWithout(p *peer) bool {
 }
 
 // noteDropouts counts a dropout for each node that returns from a netsplit to a larger group that has stayed
-// together. The nodes that this node has timed out are no such group, and neither is its own group if wasCutOff is
-// true. sizes is the result of groups.sizes. Call it before groups.merge.
+// together. Two groups do not count as having stayed together: the nodes that this node has timed out and, if
+// wasCutOff is true, this node's own group. sizes is the result of groups.sizes. Call noteDropouts before
+// groups.merge.
 func (g *groups) noteDropouts(peers []*peer, sizes map[string]int, wasCutOff bool, now time.Duration) {
 	largest := 0
 	for group, size := range sizes {

@@ -98,7 +98,7 @@ func (s disjointSets) join(i, j int) {
 	s[max(i, j)] = min(i, j)
 }
 
-// siblings are the peers that run on one host and are not gone, oldest first.
+// siblings are the peers that run on one host and are not gone, in the order of succession.
 type siblings []*peer
 
 // groupByHost groups the peers by host, leaving out those that are gone.

@@ -15,7 +15,7 @@ type sharedPorts struct {
 	machines []*machine
 	unitOf   map[*process]*unit
 
-	migrates  func(*host)                  // migrate, unless the run uses the last port for something else
+	migrates  func(*host)                  // sharedPorts.migrate, unless the run has another use for the last port
 	onRestart func(*unit) (isRunning bool) // called before a unit starts; may be nil
 
 	afterAll  int // loads of a save from before the last power failure of all machines
@@ -39,7 +39,7 @@ type unit struct {
 	machine     *machine
 	isMigration bool
 	disk        *disk    // nil if it has no state folder
-	process     *process // the newest that has had the folder, or nil
+	process     *process // the newest process that has owned the folder, or nil
 	successor   *process // a process that waits for the folder, or nil
 }
 

@@ -22,7 +22,8 @@ type members struct {
 	areAlike    bool       // isAlike was true for all peers that were not gone at the last call of elect
 	byHost      []siblings // caches the result of hosts; nil if it must be recomputed
 
-	// wokeAt is when this node last woke from a long stall. Nodes may have come and gone on any host during it.
+	// wokeAt is when this node last woke from a long stall. During the stall, nodes may have started and ended
+	// unnoticed on any host.
 	wokeAt time.Duration
 
 	// unreadable contains the names of the nodes whose memberlist metadata this node cannot parse. Such a node
@@ -315,8 +316,9 @@ func (m *members) withSiblings(peers ...*peer) []*peer {
 	return all
 }
 
-// isOvertaken reports whether msg is a Hello that is older than the last one from its sender. It was then delayed on a
-// stream that the sender has given up, and lacks the leases that the sender has got since (rule Newest claims).
+// isOvertaken reports whether msg is a Hello that is older than the last Hello received from its sender. Such
+// a Hello was delayed on a stream that the sender has abandoned, and lacks the leases that the sender has
+// been granted since (rule Newest claims).
 func (m *members) isOvertaken(msg Message) bool {
 	if msg.Hello == nil {
 		return false
@@ -344,7 +346,7 @@ func (m *members) hasFollowers() bool {
 	return slices.ContainsFunc(m.peers, func(p *peer) bool { return p.follower.isConnected() })
 }
 
-// replicas returns the followers to which records can be sent now, oldest first.
+// replicas returns the followers to which records can be sent now, in the order of succession.
 func (m *members) replicas() (replicas []*peer) {
 	for _, p := range m.peers {
 		if p.isReplica() {

@@ -15,7 +15,7 @@ type Peer struct {
 	Name string // unique for each start of a process
 
 	// Born is when the node started, in nanoseconds since 1970 on its own wall clock. The oldest node becomes
-	// the coordinator, unless it has stepped back.
+	// the coordinator. With a quorum, a node's age counts from SteadySince instead: see members.compare.
 	Born int64
 
 	Addr string // host:port
@@ -130,8 +130,9 @@ type Message struct {
 	Contacts *Contacts
 	Ended    []string // from the coordinator: the nodes whose processes are proved to have ended
 
-	// Added in release 0.9. HasNewFolder asks the coordinator to pass Peers on to its followers, because the sender
-	// has taken over a state folder. Under an older coordinator, they learn of it in the answer to their next Hello.
+	// Added in release 0.9. HasNewFolder says that the sender has taken over a state folder, and asks the
+	// coordinator to forward Peers to its followers. If the coordinator runs an older release, each follower
+	// learns of the folder from the answer to its next Hello.
 	HasNewFolder bool
 }
 
@@ -146,8 +147,8 @@ type Contacts struct {
 	// netsplit. Only the sole coordinator sets it, or any node of release 0.6 or 0.7.
 	CompleteSince int64
 
-	// IsReturning says that the sender has lost its quorum and has not regained it yet. It sends a new Hello when it
-	// has. Release 0.8 and earlier neither set nor read it.
+	// IsReturning says that the sender has lost its quorum and has not regained it yet. The sender sends a new
+	// Hello when it regains the quorum. Release 0.8 and earlier neither set nor read the field.
 	IsReturning bool
 }
 

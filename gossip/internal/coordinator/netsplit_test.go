@@ -28,7 +28,7 @@ type netsplit struct {
 	lapsedAt time.Duration // of the first lease that has lapsed; zero if none has
 }
 
-// newNetsplit starts count nodes. older lists the hosts with host.isOlder.
+// newNetsplit starts count nodes. older lists the hosts on which to set host.isOlder.
 func newNetsplit(t *testing.T, count, quorum int, seed uint64, older ...int) *netsplit {
 	s := &netsplit{scenario: newScenario(t, count+1), stopsIn: stopWithin}
 	s.setSeed(seed)

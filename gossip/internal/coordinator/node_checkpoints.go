@@ -160,8 +160,9 @@ func (n *Node) serveRequests() {
 	}
 }
 
-// awaitsUpload reports whether loads and saves must wait for the checkpoints of a follower (rule Upload). The sole
-// coordinator skips a late upload once it has begun to serve requests, because all saves go through it from then on.
+// awaitsUpload reports whether loads and saves must wait for the checkpoints of a follower (rule Upload).
+// Once the sole coordinator has begun to serve requests, it does not wait for a late upload, because every
+// save since then has passed through this coordinator.
 func (n *Node) awaitsUpload() bool {
 	maySkip := n.outsiders.soleSince <= n.queue.drainedAt && n.maySkipFollowers()
 	return slices.ContainsFunc(n.members.peers, func(p *peer) bool {

@@ -27,11 +27,12 @@ func (n *Node) Restore(state NodeState, records []Record, optional bool) {
 	}
 }
 
-// AnnounceFolder tells the other nodes of a state folder that this node has restored while it was running, because
-// another process had locked the folder at first (rule Inherited folder). They must list the folder, and wait for it
-// after a restart of all nodes.
+// AnnounceFolder tells the other nodes that this node has taken over a state folder that another process had
+// locked when this node started (rule Inherited folder). The other nodes must list the folder, and wait for
+// it after a restart of all nodes.
 func (n *Node) AnnounceFolder(ids FolderIDs, path string) {
-	// A restarted cluster stops waiting for a folder when it learns that a node has it. So the content goes first.
+	// A restarted cluster stops waiting for a folder as soon as a node announces it. So upload the folder's
+	// checkpoints before the announcement.
 	if n.upstream.acceptsRecords() && !n.resumption.done {
 		n.uploadCheckpoints(n.upstream.stream)
 	}

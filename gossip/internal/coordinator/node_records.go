@@ -105,8 +105,8 @@ func (n *Node) reloadOutdated(from *peer, m Message) {
 }
 
 // Leave returns the last messages of a node that shuts down. They carry the records that are not replicated
-// yet. A follower sends them to the coordinator, and the coordinator sends them to the oldest follower, its
-// likely successor. Do not use the node afterwards, except to call LastWrite.
+// yet. A follower sends them to the coordinator, and the coordinator sends them to its likely successor, the
+// first follower in the order of succession. Do not use the node afterwards, except to call LastWrite.
 func (n *Node) Leave() []Send {
 	if !n.members.isCoordinator() && n.upstream.acceptsRecords() {
 		n.sendFeed(n.upstream.stream, &n.upstream.feed, leaveBudget)

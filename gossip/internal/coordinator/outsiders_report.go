@@ -8,9 +8,11 @@ import "time"
 func (out *outsiders) report(m *members, q *quorum, clk clock) *Contacts {
 	r := &Contacts{IsReturning: q.isLost()}
 	for _, o := range out.known {
-		// An outsider that a follower still answers never lapses. If its leases are unknown, it would hold up the
-		// grants of other ids for good. Otherwise it would only keep leases under which it cannot save, so it has
-		// some time to return first: the fault may be the coordinator's, which then steps back if it can.
+		// An outsider never lapses while a follower still answers it, so the followers may have to shun it (rule
+		// Shun). If its leases are unknown, it is shunned at once, because it would block the grants of other ids
+		// forever. If its leases are known, the only harm is that it keeps leases under which it cannot save. It
+		// then gets some time to return first, because the fault may be the coordinator's. If the members are not
+		// alike, the coordinator cannot step back, and that time is unlimited.
 		mayReturn := o.isListed && (clk.now-o.lastMessageAt < 2*out.timeout || !m.areAlike)
 		isInTheWay := !out.isSole() || !o.hasLapsed && !mayReturn
 		r.Nodes = append(r.Nodes, Contact{

@@ -48,7 +48,8 @@ func (s *overlaps) replace(u *unit, overlap time.Duration) {
 	})
 }
 
-// inherit gives the folder of a unit whose process has ended to its successor, and reports whether there is one.
+// inherit gives the folder of a unit whose process has ended to u.successor. It returns false if no successor
+// is alive.
 func (s *overlaps) inherit(u *unit) bool {
 	p := u.successor
 	if p == nil || !p.alive {

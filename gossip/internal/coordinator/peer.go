@@ -33,7 +33,7 @@ type peer struct {
 	// Owned by groups.
 	group string
 
-	// Owned by members if they are alike, and otherwise by groups (rule Sick host).
+	// Owned by members while members.areAlike is true, and otherwise by groups (rule Sick host).
 	dropouts placement.Dropouts[time.Duration]
 
 	// Owned by the list.

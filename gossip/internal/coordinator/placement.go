@@ -105,8 +105,9 @@ func (c *claim) holderRank() placement.Rank {
 	return placement.HolderRank(c.Placement, c.probationEnd != 0)
 }
 
-// mustYield reports whether the holder c should hand its id over because its node is sick. A lease that has begun since
-// the last drop-out stays: no better node was waiting, or an operator has moved it there.
+// mustYield reports whether the holder c should hand its id over because its node is sick. It returns false
+// for a lease that began after the node's last dropout: either no better node was waiting, or an operator
+// moved the id there.
 func (c *claim) mustYield(clk clock) bool {
 	return c.peer.isSick(clk.now) && clk.toLocal(c.Won) < c.peer.dropouts.LastUntil()-hooks.DemotionAfterFailure
 }

@@ -55,7 +55,7 @@ type move struct {
 	entry    *entry
 	won      int64  // Claim.Won, which identifies the lease
 	pins     int    // claim.pins at the time of the request; a further pin cancels the move
-	stream   Stream // on which the request was sent; it may be lost if that stream has ended
+	stream   Stream // the stream that carried the request; if it has ended, the request may be lost
 	from, to *peer
 	load     placement.Load
 	askedAt  time.Duration
@@ -78,8 +78,8 @@ func (r *rebalancer) startWatching(e *entry) {
 	}
 }
 
-// noteChange handles a change of an id's claims. It schedules a pass if the rebalancer watches the id, as it
-// does from now on if the holder is sick.
+// noteChange handles a change of an id's claims. It starts watching the id if the holder must yield it
+// because its node is sick. It schedules a pass if the id is watched.
 func (r *rebalancer) noteChange(e *entry, clk clock) {
 	if holder := e.holder(); holder != nil && holder.mustYield(clk) {
 		r.startWatching(e)

@@ -18,11 +18,11 @@ type sickRun struct {
 	*aimedRun
 	sickness
 	machine    int           // the sick one; -1 before sickAt
-	down, up   time.Duration // the rhythm of a sickness that comes and goes
+	down, up   time.Duration // how long each phase lasts, for a sickness that comes and goes
 	loss       float64       // the share of its packets that a lossy machine loses, in each direction
 	judgedFrom time.Duration
 
-	checkEnds map[[2]*process]time.Duration // when the running check of one process by another ends
+	checkEnds map[[2]*process]time.Duration // by checking and checked process: when the running check ends
 	saves     map[callKey]int               // the index in ticks of each open save
 	ticks     []attempt
 	handOvers []attempt
@@ -31,14 +31,14 @@ type sickRun struct {
 // attempt is a tick or a hand-over.
 type attempt struct {
 	due    time.Duration
-	isDone bool // in time, and on a sound machine
+	isDone bool // it has succeeded in time, and on a sound machine
 }
 
 const (
 	jobID   = "job"
 	relayID = "relay"
 
-	sickAt    = calmAt // the random hand-overs of a run have ended
+	sickAt    = calmAt // by then, the random hand-overs of a run have ended
 	tickEvery = 2 * sec
 )
 
@@ -46,7 +46,7 @@ const (
 type sickness struct {
 	kind      string
 	begin     func(*sickRun)
-	isSlow    bool // the machine works for most of the time, so it may interrupt the work twice
+	isSlow    bool // the machine works most of the time; its first two faults may interrupt the work
 	isPartial bool // some traffic passes all the time
 }
 
@@ -233,7 +233,8 @@ func (s *sickRun) keepStalling() {
 // crossesSickLink reports whether traffic between two hosts enters or leaves the sick machine.
 func (s *sickRun) crossesSickLink(a, b *host) bool { return s.isSick(a) != s.isSick(b) }
 
-// holdSickStreams delays all that is on its way over the sick link, each time for as long as delay returns.
+// holdSickStreams keeps holding up the stream messages that cross the sick link. delay returns the length of
+// each hold.
 func (s *sickRun) holdSickStreams(delay func() time.Duration) {
 	hold := func(e *end) {
 		if e.accepted && s.crossesSickLink(e.owner.host, e.other.owner.host) {
@@ -293,7 +294,8 @@ func (s *sickRun) losePackets() {
 	})
 }
 
-// retransmissions draws how long TCP takes to get some segments through, one after the other.
+// retransmissions returns a random time that TCP needs to deliver the given number of segments, one after the
+// other.
 func (s *sickRun) retransmissions(segments int) (long time.Duration) {
 	for range segments {
 		for backoff := 200 * ms; s.Float64() < s.loss && backoff < time.Minute; backoff *= 2 {

@@ -726,7 +726,8 @@ func TestCoordinatorIsNotSettledByAFollower(t *testing.T) {
 	}
 }
 
-// While the nodes of two hosts sleep, a sibling of the first forms a quorum with the third host, and ends.
+// While the nodes of two hosts sleep, a sibling of the first sleeping node forms a quorum with the third
+// host, and then ends.
 func TestNodeThatHasSleptIsNoWitness(t *testing.T) {
 	for _, bothSleep := range []bool{false, true} {
 		s := &netsplit{scenario: newScenario(t, 6)}

@@ -162,7 +162,8 @@ func (s *netsplit) blockStreamsOf(p *process) {
 	s.loseStream(p)
 }
 
-// A node of an older release may follow a coordinator that does not wait until it is the only one.
+// A node of an older release may follow another coordinator, which grants ids without waiting until it is the
+// sole coordinator.
 func TestLateFollowerIsSkippedOnlyIfAllNodesAreAlike(t *testing.T) {
 	for _, isMixed := range []bool{false, true} {
 		s := newNetsplit(t, 4, 3, 1)
@@ -178,7 +179,7 @@ func TestLateFollowerIsSkippedOnlyIfAllNodesAreAlike(t *testing.T) {
 	}
 }
 
-// Only that follower may have the last save.
+// The follower whose upload is late may be the only node that stores the last save.
 func TestLateUploadIsAwaitedUntilTheCoordinatorHasServedARequest(t *testing.T) {
 	for _, hasServed := range []bool{false, true} {
 		s := newNetsplit(t, 3, 2, 1)
@@ -200,7 +201,8 @@ func TestLateUploadIsAwaitedUntilTheCoordinatorHasServedARequest(t *testing.T) {
 	}
 }
 
-// The coordinator counts on the holder's lapse, so it must not answer the holder's checks either.
+// The coordinator waits for the holder's lease to lapse, so it must answer neither the holder's pings nor its
+// checks.
 func TestHolderWhoseClaimsCannotArriveIsReplacedThoughItAnswers(t *testing.T) {
 	s := newNetsplit(t, 3, 2, 1)
 	holder := s.wantAll(2)
@@ -211,7 +213,7 @@ func TestHolderWhoseClaimsCannotArriveIsReplacedThoughItAnswers(t *testing.T) {
 	s.neverTwo()
 }
 
-// The next coordinator would have to wait for the absent hosts.
+// A change would delay grants, because the next coordinator would have to wait for the absent hosts.
 func TestRestartBesideDeadHostsDoesNotChangeTheCoordinator(t *testing.T) {
 	for seed := range uint64(5) {
 		s := newNetsplit(t, 5, 3, seed)
@@ -225,7 +227,8 @@ func TestRestartBesideDeadHostsDoesNotChangeTheCoordinator(t *testing.T) {
 	}
 }
 
-// If the coordinator went on without that follower, it would have to assume that it still answers the holder.
+// If the coordinator skipped the late follower, it would have to assume that this follower still answers the
+// holder.
 func TestLateFollowerThatTheQuorumNeedsIsAwaited(t *testing.T) {
 	s := newNetsplit(t, 3, 2, 1)
 	holder := s.wantAll(2)

@@ -16,13 +16,13 @@ type Locked struct {
 
 func (*Locked) Error() string { return "a running process uses it; give each node a folder of its own" }
 
-// Open tries the lock again, and is otherwise like the function Open. But it creates no directory: the path may
-// lead through a symbolic link that a deploy has removed for a moment.
+// Open tries the lock again. It is like the function Open, except that it does not create directories: the
+// path may lead through a symbolic link that a deploy has removed for a moment.
 func (l *Locked) Open() (*Dir, Content, error) {
 	return (&Dir{path: l.path, cluster: l.cluster, optional: l.optional}).open()
 }
 
-// ID returns the ID that the folder has got from its last owner, or "" if that cannot be read.
+// ID returns the ID that the folder's last owner gave it, or "" if the ID cannot be read.
 func (l *Locked) ID() string { return peek(filepath.Join(l.path, nodeName)).Folder.Current() }
 
 // Includes reports whether the folder contains the given save, or a later save of the same record.

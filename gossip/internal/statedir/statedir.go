@@ -59,9 +59,10 @@ type Content struct {
 	SetAside []string
 }
 
-// Open locks and reads the folder of a node of the cluster with the given label, or creates it. A
-// damaged file is an error, unless the folder is optional: then it is renamed. A folder that is
-// refused keeps its content. If another process has locked the folder, the error wraps a *Locked.
+// Open locks and reads the folder of a node of the cluster with the given label, or creates the folder. A
+// damaged file is an error, unless the folder is optional: then the file is renamed. If Open refuses a
+// folder, it leaves the content unchanged. If another process has locked the folder, the error wraps a
+// *Locked.
 func Open(path, cluster string, optional bool) (*Dir, Content, error) {
 	d := &Dir{path: path, cluster: cluster, optional: optional}
 	absolute, err := filepath.Abs(path) // the program may change its directory
@@ -69,7 +70,8 @@ func Open(path, cluster string, optional bool) (*Dir, Content, error) {
 		d.path = absolute
 		err = makeDir(filepath.Join(d.path, recordsName))
 	}
-	// The name of the working directory may contain a link that a deploy turns. The files must stay with their lock.
+	// The path of the working directory may contain a symbolic link that a deploy points elsewhere. Resolve the
+	// links, so that the files are always written to the directory that was locked.
 	if err == nil && !filepath.IsAbs(path) {
 		absolute, err = filepath.EvalSymlinks(absolute)
 		d.path = cmp.Or(absolute, d.path)

@@ -241,7 +241,7 @@ func TestLockedFolderShowsTheSavesOfItsOwner(t *testing.T) {
 	}
 }
 
-// If it did, a deploy could not put its link back.
+// If Open created the directory, a deploy could not put its symbolic link back.
 func TestLockedFolderIsNotCreatedWhileItsPathIsMissing(t *testing.T) {
 	current := filepath.Join(t.TempDir(), "current")
 	d, locked := openLocked(t, filepath.Join(current, "state"))
