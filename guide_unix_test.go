@@ -97,8 +97,9 @@ func TestProgramOfTheWorkerGuide(t *testing.T) {
 	}
 }
 
-// buildWorkerGuide builds the whole program of the guide. It takes the URL from the environment, as the guide advises
-// for production, because "gossip://" would join the cluster that the user may have on this machine.
+// buildWorkerGuide builds the complete program from the guide. It changes the program to read the URL from the
+// environment, as the guide advises for production, because "gossip://" would join any cluster that the user
+// runs on this machine.
 func buildWorkerGuide(t *testing.T) (binary string) {
 	t.Helper()
 	suite.NeedCI(t)

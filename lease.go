@@ -140,7 +140,7 @@ func (c childLease) ConfirmLease(ctx context.Context) bool {
 	}
 	select {
 	case <-ctx.Done():
-	case <-c.held.givenUp: // ctx may be detached from the child's
+	case <-c.held.givenUp: // a ctx that was detached from the child's context may never end
 	}
 	return false
 }
@@ -173,7 +173,7 @@ type held struct {
 	lease Lease
 	since time.Time
 
-	moving  chan struct{} // has an element when another node is to have the lease
+	moving  chan struct{} // receives a value when the lease should move to another node
 	givenUp chan struct{} // closed when the singleton has let go of the lease
 
 	reason    Reason        // why the child does not run, for the release; empty if it runs or was shut down

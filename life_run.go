@@ -13,7 +13,7 @@ import (
 // starting starts the child, unless the lease or ctx has ended, or this node is not eligible.
 func (l *life) starting() step {
 	ineligible := l.checkEligibility(l.ctx) // first: the lease may end while it runs
-	l.held.confirm(l.ctx)                   // it fails only if the lease or ctx has ended
+	l.held.confirm(l.ctx)                   // the switch handles a false result: the lease or ctx has ended
 	switch {
 	case l.leaseEnded():
 		l.emit(EventLost, l.lossCause())

@@ -157,11 +157,12 @@ func (s *Supervisor) Add(child Service) error {
 // ctx ends first, the error matches ctx.Err(), and the child is still removed. Remove fails if s
 // has no such child, or if the strategy is not [OneForOne].
 //
-// A child or a job's run may remove itself, or a child above it, with its own context or a context
-// derived from that. Remove then returns nil at once. To add the child again, call Remove in a new
-// goroutine with [context.WithoutCancel]. That call waits, but returns nil when the child's time to stop
-// is up. With an unrelated context, Remove cannot recognize its caller and waits without that limit, so
-// the child must not wait for the call.
+// A child or a job's run may remove itself, or a child above it, by passing its own context or a context
+// derived from it. Remove then returns nil at once. To wait for the removal, so that you can add the
+// child again, call Remove in a new goroutine with [context.WithoutCancel]. That call waits at most for
+// the time that the child is allowed for stopping, and then returns nil. With an unrelated context,
+// Remove cannot recognize its caller and waits without that limit, so the child must not wait for the
+// call.
 //
 // A removed singleton or job moves to a replica that has not removed it. If its id has no holder
 // five seconds later, the cluster forgets the id: see [Inspector.Forget]. A job that is added again

@@ -7,11 +7,12 @@ import (
 	"highlander/internal/hooks"
 )
 
-// awaitOwnRemoval waits for the removal of m, which is the child that has this scope, or a child above it.
+// awaitOwnRemoval waits for the removal of m, which is the child that this scope belongs to, or a child above it.
 //
-// A child cannot wait for itself, but a goroutine that it has started must wait in order to add the child
-// again. Both may pass the same context, so only the stack tells them apart. The child may in turn be waiting
-// for that goroutine. So the wait ends with the child's time to stop, and with its lease.
+// A child cannot wait for its own removal, so a call from the child's goroutine returns at once. But a
+// goroutine that the child has started must wait, so that it can add the child again. Both callers may pass the
+// same context, so only the call stack distinguishes them. The child may in turn be waiting for that goroutine.
+// To avoid a deadlock, the wait ends after the child's shutdown time, or when the child loses its lease.
 func (s *scope) awaitOwnRemoval(ctx context.Context, m *member) {
 	if hooks.IsChildGoroutine() || endsWithRun(ctx) {
 		return
@@ -30,8 +31,9 @@ func (s *scope) awaitOwnRemoval(ctx context.Context, m *member) {
 	}
 }
 
-// endsWithRun reports whether ctx ends with a job's run, as the context of an errgroup does. Unlike the
-// context of a worker, it does not end when the job is told to stop, but only after the job's Drain.
+// endsWithRun reports whether ctx is canceled together with the context of a job's run, as the context of an
+// errgroup in that run is. Unlike a worker's context, such a context does not end when the job is told to stop,
+// but only after the job's Drain.
 func endsWithRun(ctx context.Context) bool {
 	run, isRun := ctx.Value(hooks.RunKey{}).(context.Context)
 	if !isRun {
@@ -45,8 +47,8 @@ func endsWithRun(ctx context.Context) bool {
 	return true
 }
 
-// parentOf returns the context that ctx embeds, or nil. Package context has no other way to tell
-// WithTimeout(ctx) from WithTimeout(WithoutCancel(ctx)) before ctx has ended.
+// parentOf returns the context that ctx embeds, or nil. It uses reflection, because package context offers no
+// way to distinguish WithTimeout(ctx) from WithTimeout(WithoutCancel(ctx)) before ctx has ended.
 func parentOf(ctx context.Context) context.Context {
 	value := reflect.Indirect(reflect.ValueOf(ctx))
 	if value.Kind() != reflect.Struct {

@@ -15,7 +15,7 @@ import (
 	"highlander/internal/test/suite"
 )
 
-// shape puts work into a child named x.
+// shape wraps work in a child named x, such as a singleton or a job.
 type shape func(node highlander.Cluster, work highlander.ServiceFunc) highlander.Service
 
 func asChild(shutdown time.Duration) shape {
@@ -37,7 +37,8 @@ func asJob(job cron.Job) shape {
 	}
 }
 
-// asTree has a sibling that stops after the work, and takes four seconds.
+// asTree puts inner under a supervisor, next to a sibling that is stopped after inner and takes four seconds to
+// stop.
 func asTree(shutdown time.Duration, inner shape) shape {
 	return func(node highlander.Cluster, work highlander.ServiceFunc) highlander.Service {
 		tree := oneForOne(stopsIn(newTimeline(), "sibling", 4*time.Second), inner(node, work))
@@ -57,7 +58,7 @@ func withCancel(ctx context.Context, t *testing.T) context.Context {
 	return ctx
 }
 
-// shapes all give the work at least DefaultShutdown.
+// shapes are the kinds of child to test. Each allows the work at least DefaultShutdown to stop.
 var shapes = map[string]shape{
 	"child": asChild(0), "singleton": asSingleton(0), "unlimited": asSingleton(math.MaxInt64), "tree": asTree(0, asSingleton(0)),
 	"job": asJob(cron.Job{}), "job without a drain": asJob(cron.Job{Drain: -1}), "job that times out": asJob(cron.Job{Timeout: time.Second}),
@@ -161,12 +162,12 @@ func TestLostLeaseEndsTheWaitOfAChildForItsGoroutine(t *testing.T) {
 	})
 }
 
-// wantWait checks how long remove takes as the work of a child.
+// wantWait calls remove from inside a child, and checks how long the call takes.
 func wantWait(t *testing.T, want time.Duration, wrap shape, remove func(context.Context, *testing.T, *highlander.Supervisor)) {
 	synctest.Test(t, func(t *testing.T) {
 		s, waited := oneForOne(), make(chan time.Duration)
 		suite.Must(t, s.Add(wrap(highlandertest.New().Node("a"), func(ctx context.Context) error {
-			defer time.Sleep(time.Millisecond) // or it may be restarted before the stop reaches it
+			defer time.Sleep(time.Millisecond) // otherwise the child may be restarted before it is told to stop
 			began := time.Now()
 			remove(ctx, t, s)
 			waited <- time.Since(began)

@@ -224,7 +224,7 @@ func (s *supervision) resumePaused() {
 	}
 	slices.SortFunc(due, bySlotPosition)
 	if len(due) > 0 {
-		hooks.ConfirmLease(s.ctx) // if that fails, ctx has ended, or was detached to outlive the lease
+		hooks.ConfirmLease(s.ctx) // fails only if ctx has ended, or was detached in order to outlive the lease
 	}
 	s.start(due...)
 }

@@ -150,8 +150,10 @@ func (p *plan) outcomeOf(stopped, err error) (outcome Outcome, cause string) {
 
 // startAttempt starts the attempt that has just been saved. It does so even during a shutdown,
 // because the next holder would assume that a saved attempt has started, and would record it as
-// interrupted. But if the lease is lost, unconfirmed after a stall or about to move, or the runs have
-// been told to stop, it undoes the attempt, so that the next holder finds it due.
+// interrupted.
+//
+// It undoes the attempt instead if the lease is lost, cannot be confirmed after a stall, or is about
+// to move, or if the runs have been told to stop. The next holder then finds the attempt due.
 func (h *holder) startAttempt(ctx context.Context) error {
 	if !hooks.ConfirmLease(ctx) || !hooks.IsHeld(h.lease) || h.runCtx.Err() != nil {
 		return cmp.Or(h.leaveAttemptToNextHolder(ctx), context.Cause(ctx), highlander.ErrLeaseLost)

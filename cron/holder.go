@@ -251,7 +251,7 @@ func (h *holder) step(ctx context.Context, message string) error {
 			return cmp.Or(h.leaveAttemptToNextHolder(ctx), ineligible)
 		}
 		if h.hasPreparedAttempt() && !h.line.CheckNode(h.dueSince()) {
-			return h.leaveAttemptToNextHolder(ctx) // which is this holder, if the check passes again
+			return h.leaveAttemptToNextHolder(ctx) // or to this holder, if the check passes again
 		}
 		checkTime := time.Since(checkBegan)
 		if err := h.save(ctx); err != nil || !h.hasPreparedAttempt() {
@@ -274,12 +274,13 @@ func (h *holder) mayAdvance(ctx context.Context) bool {
 	return h.takesTicks || ctx.Err() != nil && h.skipsTicks()
 }
 
-// skipsTicks reports whether a run of this holder keeps any further tick from starting.
+// skipsTicks reports whether new ticks are skipped because this holder has a run in progress.
 func (h *holder) skipsTicks() bool { return h.isRunning() && !h.awaitsReport() && !h.plan.Overlap }
 
-// isHeldBack reports whether the job has to leave its ticks and retries due, because the node fails
-// the crontab's eligibility check. A job that would start nothing goes on: it records the ticks
-// that its run skips, or drops the attempt that its pause has canceled.
+// isHeldBack reports whether the job must postpone its due ticks and retries, because the node
+// fails the crontab's eligibility check. A job that would not start an attempt anyway is not held
+// back, so that it can still record the ticks skipped during its run, or drop an attempt that a
+// pause has canceled.
 func (h *holder) isHeldBack() bool {
 	isTriggered := h.awaitsRetry() && h.Run.Manual && h.Run.Attempts == 0 // such a run ignores a pause
 	return h.suspended && !h.skipsTicks() && (!h.Paused || isTriggered)
@@ -337,8 +338,9 @@ func (h *holder) checkEligibility() (err error) {
 	return err
 }
 
-// dueSince returns since when the prepared attempt has been due. For @reboot that is the take-over, so
-// that all such jobs of a crontab share a check.
+// dueSince returns the time at which the prepared attempt became due. For the run of an @reboot job at
+// a take-over it returns the zero time, so that all such jobs of a crontab share one eligibility
+// check.
 func (h *holder) dueSince() time.Time {
 	if h.plan.kind.RunsAtTakeOver && !h.Run.Manual {
 		return time.Time{}

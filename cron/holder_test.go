@@ -71,7 +71,8 @@ func TestAttemptDoesNotStartIfTheLeaseExpiresDuringItsSave(t *testing.T) {
 	})
 }
 
-// doubtingCluster has leases whose Confirm waits until the lease ends, once stalled is set.
+// doubtingCluster grants leases that cannot be confirmed once stalled is set: Confirm then blocks
+// until the lease ends.
 type doubtingCluster struct {
 	highlander.Cluster
 	stalled *atomic.Bool
@@ -102,7 +103,7 @@ func (l doubtedLease) Confirm(ctx context.Context) bool {
 	return false
 }
 
-// The answer to a save may be older than the stall, so it does not confirm the lease.
+// A successful save does not confirm the lease, because its reply may have been sent before the stall.
 func TestAttemptDoesNotStartUnderAnUnconfirmedLease(t *testing.T) {
 	inWorld(t, func(w *world) {
 		var stalled atomic.Bool

@@ -216,7 +216,8 @@ func (f field) parseItem(item string) (values []int, err error) {
 	return values, nil
 }
 
-// splitRange returns a list that has the values of a range which wraps around, such as 22-6/2.
+// splitRange rewrites a range that wraps around, such as 22-6/2, as a list of ordinary ranges with
+// the same values.
 func (f field) splitRange(low, high, step int) string {
 	if step == 1 {
 		return fmt.Sprintf("%d-%d,%d-%d", low, f.high, f.low, high)

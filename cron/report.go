@@ -155,8 +155,8 @@ func (m *stateMachine) applyReport(now time.Time, r attemptReport) {
 // again at once. Holders of release 0.2 start such an attempt too, because they treat a run with
 // zero attempts as due for a rerun.
 //
-// A tick does not become due again if the job has rejoined its crontab at a later time, because its
-// line may have run that tick under another id meanwhile.
+// Exception: if the job has rejoined its crontab since the attempt's tick, the tick does not become
+// due again, because the crontab line may have run it under another id in the meantime.
 func (m *stateMachine) undoAttempt(now time.Time, r attemptReport) {
 	if run := m.Run; run.Final && run.Attempts == 1 && !run.Manual && run.Tick < milliOf(m.Last) {
 		r.undo(run)
@@ -216,8 +216,9 @@ const (
 	// lost. Receiving it again has no effect.
 	deliveries = 3
 
-	// holderLookups is how many lookups must find the same holder before the sender relies on it. A
-	// lease that was granted between two outages may end before its holder has read any message.
+	// holderLookups is how many lookups must find the same holder before the sender assumes that
+	// the reports have arrived. A lease that was granted between two outages may end before its
+	// holder has read any message.
 	holderLookups = 10
 
 	deliveryInterval = time.Second
@@ -231,7 +232,7 @@ type unsavedReports struct {
 	reports []attemptReport
 
 	recipient uint64 // the token of the latest holder that the sender has found
-	lookups   int    // how often it has found that holder
+	lookups   int    // how many lookups have found that holder
 }
 
 // reportSender sends the results that this node could not save to the job's next holder, on
@@ -295,9 +296,9 @@ func (s *reportSender) run(ctx context.Context, served <-chan struct{}) {
 	}
 }
 
-// deliver sends unsaved.reports to the job's holder, unless that has got all its deliveries. It
-// returns false if no lease has followed the lease of unsaved.token yet, or if the lookup or a send
-// fails.
+// deliver sends unsaved.reports to the job's holder, unless they have already been sent to that
+// holder often enough (see deliveries). It returns false if the job has no holder with a token
+// above unsaved.token yet, or if the lookup or a send fails.
 func (s *reportSender) deliver(ctx context.Context, sender highlander.MessageSender, unsaved *unsavedReports) bool {
 	ctx, cancel := context.WithTimeout(ctx, reportWait/2)
 	defer cancel()

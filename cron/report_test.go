@@ -137,7 +137,8 @@ func TestLateRunsOfOtherJobsWaitForATickThatWasPutOff(t *testing.T) {
 	}
 }
 
-// A delayed save has added the tick to an id that the crontab had left, and the line has run it under another id.
+// A delayed save has recorded the tick under an id that the crontab had stopped using. Meanwhile, the crontab
+// line has run the same tick under another id.
 func TestTickFromBeforeAJoinDoesNotBecomeDueAgain(t *testing.T) {
 	for joinedAt, want := range map[string]bool{"2027-01-01T01:00:00Z": true, "2027-01-01T01:30:00Z": false} {
 		m := newTestStateMachine(t, Job{Schedule: "@hourly"}, at("2027-01-01T00:30:00Z"))

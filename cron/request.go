@@ -47,7 +47,8 @@ type reply struct {
 	Key     string `json:"k"`
 	Refused bool   `json:"r,omitempty"`
 
-	// Tick identifies the run that a trigger has added. Holders up to 0.9 neither set nor keep it.
+	// Tick identifies the run that a trigger has added. Holders of releases up to 0.9 do not set
+	// it, and drop it when they save the state.
 	Tick unixMilli `json:"t,omitempty"`
 }
 

@@ -306,7 +306,7 @@ func (s *state) shrink() bool {
 		s.Output = runOutput{}
 	case len(s.Results) > 0:
 		s.Results = s.Results[:len(s.Results)-1]
-	case slices.ContainsFunc(s.Replies, func(r reply) bool { return r.Tick != 0 }): // its client can do without
+	case slices.ContainsFunc(s.Replies, func(r reply) bool { return r.Tick != 0 }): // a client can find its run without Tick
 		for i := range s.Replies {
 			s.Replies[i].Tick = 0
 		}

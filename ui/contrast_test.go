@@ -57,7 +57,7 @@ type styleSheet struct {
 	theme int // the index of the argument of light-dark()
 }
 
-// find returns the groups of a pattern that the style sheet must match.
+// find returns the submatches of a pattern, which the style sheet must match.
 func (s styleSheet) find(pattern string) []string {
 	s.t.Helper()
 	match := regexp.MustCompile(pattern).FindStringSubmatch(s.text)

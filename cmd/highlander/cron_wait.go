@@ -17,11 +17,11 @@ import (
 
 const clearLine = "\r\x1b[K"
 
-// triggerAndWait calls trigger, waits for the end of that run, and prints the outcome. It returns nil only after a
-// success. If stderr is a terminal, one line of it shows the progress.
+// triggerAndWait calls trigger, waits until the triggered run has ended, and prints the outcome. It returns nil
+// only if the run succeeded. If stderr is a terminal, it shows the progress there on a single line.
 func triggerAndWait(ctx context.Context, id string, trigger func(context.Context) error, inspect runwait.Inspect, stdout, stderr io.Writer) error {
 	follower, err := runwait.Trigger(ctx, id, trigger, inspect)
-	if follower == nil || err != nil && ctx.Err() == nil { // after Ctrl-C, the holder may have the request
+	if follower == nil || err != nil && ctx.Err() == nil { // after Ctrl-C, the request may still have reached the holder
 		return err
 	}
 

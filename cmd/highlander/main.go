@@ -28,7 +28,7 @@ import (
 func main() {
 	guard.Main(target.OpenStore)
 	fleet.Main(nil, nil)
-	dir, _ := os.Getwd() // it prefers $PWD, which keeps a symbolic link in the name
+	dir, _ := os.Getwd() // Getwd prefers $PWD, in which symbolic links are not resolved
 	workdir.Init(dir)
 	os.Exit(execute(os.Args[1:], os.Stdout, os.Stderr))
 }

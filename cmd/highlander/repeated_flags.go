@@ -13,7 +13,7 @@ import (
 
 const joinCommands = "join the commands with &&"
 
-// adviceForRepeats has the flags that users take for lists, with what to do instead of repeating them.
+// adviceForRepeats maps each flag that users may expect to be repeatable to advice on what to do instead.
 var adviceForRepeats = map[string]string{
 	"file":        "start one process for each file",
 	"schedule":    "use a crontab with one line for each schedule",
@@ -25,8 +25,9 @@ var adviceForRepeats = map[string]string{
 	"on-recovery": joinCommands,
 }
 
-// warnOfRepeats makes those flags of cmd and its subcommands warn when they replace an earlier value. That is no error,
-// because OPTIONS of a systemd unit may override a flag of the unit.
+// warnOfRepeats makes the flags in adviceForRepeats, in cmd and its subcommands, print a warning when a value
+// replaces an earlier value. Repeating a flag is not an error, because the OPTIONS variable of a systemd unit
+// may override a flag that the unit sets.
 func warnOfRepeats(cmd *cobra.Command, stderr io.Writer) {
 	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
 		if adviceForRepeats[flag.Name] != "" {

@@ -17,8 +17,8 @@ const (
 	quietFor = 200 * time.Millisecond // how long one node must keep the child after a step
 )
 
-// stepLimit ends a demo that hangs. A step takes a few seconds, but on a very busy machine the start of three
-// processes alone can take over 15 s.
+// stepLimit is the time-out of each step, which ends a demo that hangs. A step normally takes a few seconds,
+// but on a very busy machine just starting three processes can take over 15 s.
 const stepLimit = time.Minute
 
 // demoSteps are what happens to the child. In the words, FROM is the node that ran it, TO the one

@@ -5,14 +5,16 @@ import (
 	"runtime"
 )
 
-// RunKey is the key under which the context of a job's run contains itself.
+// RunKey is a context key. Its value is the context of the job's run, which can thus be retrieved from any
+// context derived from it.
 type RunKey struct{}
 
-// CallChild calls f, which serves a child or runs a job, so that [IsChildGoroutine] is true within it.
+// CallChild calls f, which serves a child or runs a job. Its stack frame is the marker that [IsChildGoroutine]
+// looks for.
 func CallChild(f func() error) error { return f() }
 
-// IsChildGoroutine reports whether the calling goroutine is within [CallChild]. A context cannot tell that,
-// because the child passes it on to the goroutines that it starts.
+// IsChildGoroutine reports whether [CallChild] is on the stack of the calling goroutine. A context value could
+// not identify that goroutine, because a child passes its context on to the goroutines that it starts.
 func IsChildGoroutine() bool {
 	stack := make([]uintptr, 64)
 	for runtime.Callers(0, stack) == len(stack) {

@@ -73,9 +73,9 @@ func SetStuck(ctx context.Context, err error) {
 	}
 }
 
-// ConfirmLease is [Confirmer.Confirm] for the lease of the child that has ctx. A child calls it before it starts
-// work by itself. If the lease is lost, ConfirmLease returns false only when ctx has ended, or the singleton has
-// given the lease up. Outside of a child it returns true.
+// ConfirmLease calls [Confirmer.Confirm] on the lease of the child that ctx belongs to. A child calls it before
+// it starts work on its own initiative. If the lease is lost, ConfirmLease waits until ctx has ended or the
+// singleton has given the lease up, and then returns false. Outside of a child it returns true.
 func ConfirmLease(ctx context.Context) bool {
 	h := HolderOf(ctx)
 	return h == nil || h.ConfirmLease(ctx)

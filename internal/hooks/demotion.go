@@ -8,6 +8,7 @@ const (
 	// DemotionAfterMove keeps an id from returning at once to the node that it was moved from.
 	DemotionAfterMove = time.Minute
 
-	// DemotionAfterFailure is for a host that has failed with an id, died twice with it, or dropped out twice.
+	// DemotionAfterFailure applies to a host on which an id's child has failed, on which the id's holder has
+	// died twice, or which has twice been cut off or stalled (see placement.Dropouts).
 	DemotionAfterFailure = 10 * time.Minute
 )

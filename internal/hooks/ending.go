@@ -18,7 +18,7 @@ func NewEnding() Ending {
 // Finish ends the lease for a reason, unless it has ended.
 func (e Ending) Finish(err error) { e.finish(err) }
 
-// Bind returns a context that ends with ctx or with the lease. It does not have the values of ctx.
+// Bind returns a context that ends when ctx or the lease ends. It does not carry the values of ctx.
 func (e Ending) Bind(ctx context.Context) (context.Context, context.CancelFunc) {
 	bound, cancel := context.WithCancel(e.ctx)
 	stop := context.AfterFunc(ctx, cancel)

@@ -11,13 +11,15 @@ const (
 	serverReturnsFormat = "%d-%d"
 )
 
-// WithServerReturns adds to a node's hint when its server answered again after the first and the last outage of a
-// series. Inspect does that for the hints in its report, unless an outage is known to have been the node's own.
+// WithServerReturns adds two times to a node's hint: when the server answered the node again after the first
+// outage of a series, and after the last outage. Inspect adds these times to the hints in its report, unless an
+// outage is known to have affected only that node.
 func WithServerReturns(hint string, first, last time.Time) string {
 	return joinHints(hint, fmt.Sprintf(serverReturnsKey+"="+serverReturnsFormat, first.UnixMilli(), last.UnixMilli()))
 }
 
-// ServerReturnsIn returns the times that [WithServerReturns] has added to a hint, or the Unix epoch.
+// ServerReturnsIn returns the times that [WithServerReturns] has added to a hint. Both are the Unix epoch if
+// the hint does not contain them.
 func ServerReturnsIn(hint string) (first, last time.Time) {
 	var from, to int64
 	values, _ := url.ParseQuery(hint)                                                // it skips what it cannot parse

@@ -25,8 +25,8 @@ func IsHeld(lease Lifetime) bool {
 	}
 }
 
-// Confirmer is the optional interface of a lease that another node can take over while this node is stalled,
-// without a deadline that would show it.
+// Confirmer is an optional interface of a lease. It is for leases that another node can take over while this
+// node is stalled, and that have no deadline from which this node could detect the loss.
 type Confirmer interface {
 	// Confirm reports whether something may start under the lease. It returns true at once, unless this node has
 	// stalled since the cluster last confirmed the lease. It then waits for a new confirmation, and returns false

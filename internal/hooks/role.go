@@ -9,7 +9,7 @@ type Role int
 const (
 	NoNode   Role = iota // the call is a single request, and no watch may be running
 	Holding              // a child or a stop depends on the next write
-	Visiting             // the node is starting or only looks, as "highlander status" does, so a caller waits
+	Visiting             // a caller is waiting: the node is starting, or only reads, like "highlander status"
 	Standby              // the store should spare the server
 	Resting              // a standby in a crowd
 )

@@ -44,9 +44,9 @@ type Line[J any] interface {
 	Enter() bool
 	Leave(idle bool)
 
-	// CheckNode reports whether the crontab's eligibility check (--only-if) lets an attempt start,
-	// which has been due since the given time, or the zero time for @reboot. It blocks during a
-	// check. After it has returned false, [Spec.Suspended] is set until the check passes again.
+	// CheckNode reports whether the crontab's eligibility check (--only-if) lets an attempt start. due is when
+	// the attempt became due, or the zero time for @reboot. CheckNode blocks while a check is running. After it
+	// has returned false, [Spec.Suspended] is set until the check passes again.
 	CheckNode(due time.Time) bool
 
 	// AttemptFailed tells the crontab that an attempt on this node has not succeeded, so that the
@@ -70,8 +70,8 @@ type Spec[J any] struct {
 	Join   *Join // where a newly added job of a named crontab starts; nil after Line.Joined
 	Paused bool  // the whole crontab is paused
 
-	// Suspended says that the node fails the crontab's eligibility check. The job leaves its ticks and
-	// retries due, but still answers requests.
+	// Suspended is true while the node fails the crontab's eligibility check. The job then postpones its due
+	// ticks and retries, but still answers requests.
 	Suspended bool
 }
 

@@ -19,7 +19,8 @@ type Copy struct {
 	Jobs int
 	Bad  bool // the file could not be reloaded; the other fields describe the last good file
 
-	// Stale says that the file is mounted by itself, and was replaced outside the mount.
+	// Stale is true if the file is a single-file mount that still shows the old file, although the file has
+	// been replaced on the host.
 	Stale bool
 
 	// Digest is a hash that is the same for copies with the same jobs, in any order. It is short so

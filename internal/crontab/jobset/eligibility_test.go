@@ -20,7 +20,7 @@ import (
 type host struct {
 	isBroken  atomic.Bool
 	checks    atomic.Int64
-	failsEach int64 // if it is not zero, every so many checks fail
+	failsEach int64 // if set to n > 0, every nth check fails
 	takes     time.Duration
 	interval  time.Duration
 }
@@ -268,7 +268,7 @@ func TestBackgroundProcessHoldsUpNoMove(t *testing.T) {
 		w.serve("b", jobs...)
 		w.until("30m")
 		a.isBroken.Store(true)
-		w.until("1h0m21s") // the late tick waits for the other job, whose lease is still on a
+		w.until("1h0m21s") // the late tick waits for the other job, whose lease node "a" still holds
 		w.expectStarts("server@00:01/a x@01:00/b")
 	})
 }
@@ -310,7 +310,7 @@ func TestLoneNodeKeepsTheCrontabUntilAStandbyComes(t *testing.T) {
 	})
 }
 
-// The skipped ticks let status say which run hangs, and so holds up the move.
+// "highlander status" needs the skipped ticks to show which run is hanging and keeps the crontab from moving.
 func TestRunRecordsSkippedTicksWhileTheCheckFails(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		var a host

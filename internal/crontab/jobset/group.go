@@ -23,7 +23,7 @@ type group struct {
 	lines   map[string]*line    // by job id; a removed job's entry stays until some time after its scheduler was stopped
 	changed chan struct{}       // signaled when an added job has saved its cronline.Join, or a job can change its id
 	failed  chan struct{}       // signaled when the nameHolder should repeat the eligibility check
-	check   *nodeCheck          // nil unless the crontab has a name, and its node has an eligibility check
+	check   *nodeCheck          // nil unless the crontab has a name and its node has an eligibility check
 
 	queue  *queue      // the same as set.queue
 	paused atomic.Bool // the whole crontab is paused

@@ -100,7 +100,7 @@ type nameHolder struct {
 	badDisk   diskErrors
 	messages  <-chan string
 
-	checkInterval time.Duration    // the longest time between two failing eligibility checks
+	checkInterval time.Duration    // the longest wait before a failed eligibility check is repeated
 	failingSince  time.Time        // zero unless this holder has published a failed check
 	recheckAt     <-chan time.Time // nil unless this holder has published a failed check
 

@@ -12,9 +12,10 @@ import (
 )
 
 const (
-	// A passed check counts for the runs that were due when it ended, but for no longer than checkValidity. It also stops
-	// counting when no run has started for maxStartGap, or for the duration of the check if that is longer. So a burst
-	// shares one check, but a run that has waited for a long run gets its own.
+	// A successful check is reused for the runs that were already due when it ended. Its result expires after
+	// checkValidity. It expires earlier if no run starts for maxStartGap, or for the duration of the check if
+	// that is longer. So a burst of runs shares one check, but a run that was queued behind a long run gets a
+	// new check.
 	maxStartGap   = time.Second
 	checkValidity = 10 * time.Second
 
@@ -26,8 +27,9 @@ const (
 	stopProgramsInterval = 10 * time.Minute
 )
 
-// nodeCheck shares the node's eligibility check (--only-if) among the jobs of a named crontab. A job asks it before
-// each attempt. After a failure, the jobs are suspended until the nameHolder has repeated the check successfully.
+// nodeCheck shares the node's eligibility check (--only-if) among the jobs of a named crontab. Each job calls
+// passesFor before an attempt. After a failed check, the jobs are suspended until the nameHolder has repeated
+// the check successfully.
 type nodeCheck struct {
 	ctx    context.Context // ends when this node gives up the crontab
 	check  func(context.Context) error
@@ -37,8 +39,8 @@ type nodeCheck struct {
 	lastPass  atomic.Pointer[checkPass]
 	isFailing atomic.Bool
 
-	programsStartAt time.Time   // the take-over, or the latest start of an @reboot run; guarded by running
-	hasPassedLater  atomic.Bool // a check that began programStartTime or more after that has passed
+	programsStartAt time.Time   // the time of the take-over, or of the latest @reboot start; guarded by running
+	hasPassedLater  atomic.Bool // the last successful check began at least programStartTime after programsStartAt
 }
 
 type checkPass struct {
@@ -49,7 +51,7 @@ type checkPass struct {
 
 func newPass(took time.Duration) *checkPass { return &checkPass{time.Now(), took, time.Now()} }
 
-// passesFor reports whether an attempt that has been due since the given time may start. That time is zero for @reboot.
+// passesFor reports whether an attempt may start. due is when the attempt became due, or zero for @reboot.
 func (c *nodeCheck) passesFor(due time.Time) bool {
 	defer c.lock()()
 	if due.IsZero() {
@@ -92,14 +94,15 @@ func (c *nodeCheck) runLocked() error {
 	return err
 }
 
-// startChecks creates the nodeCheck of a holder whose node has an eligibility check. stop returns when no check runs.
+// startChecks creates the nodeCheck of a holder whose node has an eligibility check. stop cancels any running
+// check, and waits for it to end.
 func (h *nameHolder) startChecks(ctx context.Context, check func(context.Context) error) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	h.check = &nodeCheck{ctx: ctx, check: check, failed: h.failed, running: make(chan struct{}, 1), programsStartAt: time.Now()}
-	h.check.lastPass.Store(newPass(0)) // the singleton's check at the take-over
+	h.check.lastPass.Store(newPass(0)) // the singleton's check has passed at the take-over
 	return func() {
 		cancel()
-		_ = h.check.repeat() // it only waits for the lock
+		_ = h.check.repeat() // ctx is canceled, so this only waits for a running check
 		hooks.SetIneligible(h.set.cluster, h.set.Name, nil)
 	}
 }
@@ -107,8 +110,9 @@ func (h *nameHolder) startChecks(ctx context.Context, check func(context.Context
 // recheck repeats the check after a failed attempt or a failed check. It returns the check's error if the crontab
 // should leave this node.
 //
-// The crontab leaves only for a standby, after checkGrace, and if the last check has failed without any run in progress.
-// So no run is cut short, and neither a glitch nor a run that makes the check fail costs a hand-over.
+// The crontab leaves only if a standby is waiting, the check has been failing for checkGrace, and no run was in
+// progress during the last check. So a move does not interrupt a run, and neither a brief failure nor a run
+// that itself makes the check fail causes a hand-over.
 func (h *nameHolder) recheck(ctx context.Context) error {
 	wasIdle := !h.queue.hasRuns()
 	err := h.check.repeat()
@@ -143,15 +147,16 @@ func (h *nameHolder) recheck(ctx context.Context) error {
 	return err
 }
 
-// hasPrograms reports whether an @reboot program is running, or a background process of a run. Those may never end, so
-// a move stops them.
+// hasPrograms reports whether an @reboot program or a background process of a run is running. Such programs may
+// never end, so a move stops them instead of waiting for them.
 func (h *nameHolder) hasPrograms() bool {
 	return h.isPinned() || slices.ContainsFunc(h.jobs, func(job Job) bool { return job.schedule.OpenEnded && h.isBusy(job.ID) })
 }
 
-// suspectsPrograms reports whether the crontab's own programs may make the check fail: this node has recently stopped
-// them for a failed check, and the check has not passed since they started again. The crontab then stays, because it
-// would otherwise restart them on one node after the other.
+// suspectsPrograms reports whether the crontab's own programs (see hasPrograms) may be what makes the check
+// fail. They are suspected if this node has recently stopped them because of a failed check, and the check has
+// not passed since they started again. The crontab then stays on this node, because moving it would only
+// restart the programs on one node after another.
 func (h *nameHolder) suspectsPrograms() bool {
 	return time.Since(h.set.stoppedProgramsAt) < stopProgramsInterval && !h.check.hasPassedLater.Load() && h.hasPrograms()
 }

@@ -66,7 +66,8 @@ func (h *nameHolder) retire(ctx context.Context) time.Duration {
 	return reviewInterval
 }
 
-// mayBeAwaited reports whether "highlander cron trigger --wait" may not have read the result of the job's last run yet.
+// mayBeAwaited reports whether "highlander cron trigger --wait" may still need to read the result of the job's
+// last run.
 func (r removedJob) mayBeAwaited() bool {
 	const readTime = 5 * time.Second
 	run, _ := r.status.LastRun()

@@ -8,7 +8,7 @@ import (
 	"highlander"
 )
 
-// interrupt lets the holder of ids lose their leases, and get them back.
+// interrupt records that the holder of each id has lost its lease and got it back.
 func (b *bench) interrupt(ids ...string) {
 	for _, id := range ids {
 		status := b.ids[id]

@@ -10,16 +10,19 @@ import (
 	"highlander/internal/ops/problems"
 )
 
-// An open message must not hide a new failure of the work, but one cause must send only one message. The functions
-// in this file tell a new failure from one that has the same cause as an open message.
+// While an alert or a notification is open, a new failure of the child or job must still be reported. But a
+// single cause must not produce two messages. The functions in this file distinguish a new failure from a
+// failure whose cause has already been reported.
 
-// covers reports whether the message of a stands for the failure f too. checkpoint is that of the failed id.
+// covers reports whether the alert's message also accounts for the failure f, so that f needs no alert of its
+// own. checkpoint is the checkpoint of the id that failed.
 func (a *alert) covers(f highlander.Failure, checkpoint []byte) bool {
 	if isFailure(a.Kind) {
 		return true
 	}
 	if f.Tick.IsZero() {
-		// If failures have left an id without a holder, that error has the same start as the failures.
+		// If repeated failures have left the id without a holder, the alert about the missing holder has the
+		// same Since as those failures.
 		return f.Stuck || f.Time.Unix() <= a.Since || f.Since.Unix() == a.Since
 	}
 
@@ -32,8 +35,9 @@ func (a *alert) covers(f highlander.Failure, checkpoint []byte) bool {
 	return run.Outcome == cron.Interrupted || a.Kind == problems.RunHangs && problems.HasHung(job, run)
 }
 
-// unreportedFailure returns when a job of n first failed by itself after a message about only interrupted runs, or zero.
-// That message blamed the node or the server.
+// unreportedFailure looks for a run of the job id that failed by itself, as opposed to being interrupted, after
+// n had reported only interrupted runs. Such a run needs another message, because the earlier message blamed
+// the node or the server. It returns when the first such run ended, or zero if there is none.
 func (n *notification) unreportedFailure(id highlander.IDStatus) (at time.Time) {
 	if n.Kind != problems.RunFailed || id.Failure == nil || id.Failure.InRow == 0 {
 		return time.Time{}
@@ -55,7 +59,8 @@ func (n *notification) unreportedFailure(id highlander.IDStatus) (at time.Time) 
 	return time.Time{}
 }
 
-// lastRunEnd returns the value for n.LastRunEnd after a message that was built from the latest cluster report.
+// lastRunEnd returns when the newest known failed run of n's jobs ended. The result is stored in n.LastRunEnd
+// once a message that was built from the latest cluster report has been sent.
 func (t *tracker) lastRunEnd(n *notification) (end int64) {
 	for _, k := range n.Keys {
 		job, _ := cron.DecodeStatus(t.statusByKey[k].Checkpoint)

@@ -16,13 +16,13 @@ func (p *pager) crashLoop(id string) {
 	p.fail(id, highlander.Failure{InRow: 3, Since: p.now, Error: "exit 3", Output: "no such table"})
 }
 
-// pastRun is a run of a job, with its times in seconds before the present.
+// pastRun is a run of a job whose tick was tick seconds ago, and which ran for took seconds.
 type pastRun struct {
 	outcome    cron.Outcome
 	tick, took int
 }
 
-// setRuns gives a job its results, the newest first. All of them that are not skipped form a series of failures.
+// setRuns sets the results of a job, newest first. The failed and interrupted runs count as one series of failures.
 func (p *pager) setRuns(id string, runs ...pastRun) {
 	var results []string
 	f := highlander.Failure{Error: "exit 3", Output: "no such table"}
@@ -191,7 +191,8 @@ func TestRunThatFailsWhileTheMessageIsSentIsNotHidden(t *testing.T) {
 	p.expect(time.Minute)
 }
 
-// The jobs share the cluster's database, whose lock makes their runs fail and keeps the failures from being stored.
+// The jobs use the same database as the cluster. A lock on that database makes their runs fail, and also keeps
+// the failures from being stored.
 func TestFailuresThatAreNotStoredKeepTheirText(t *testing.T) {
 	p := newPager(t, "backup", "sync")
 	p.members = []highlander.Member{{Node: "a#1", SilentSince: p.now}, {Node: p.self}}

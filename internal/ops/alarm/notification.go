@@ -46,8 +46,9 @@ type notification struct {
 	Sent              int64 `json:"sent,omitempty"` // when --notify last succeeded, in Unix seconds; 0 if never
 	RecoveryNotBefore int64 `json:"hold,omitempty"` // delays the recovery of a job that failed again; in Unix seconds
 
-	// LastRunEnd is when the newest failed run ended that the last message knew of, in Unix milliseconds. A run can
-	// fail between the cluster report and the message, so Sent does not show this. Releases up to 0.9 drop it.
+	// LastRunEnd is the end of the newest failed run that was known when the last message was built, in Unix
+	// milliseconds. Sent cannot replace it, because a run can fail after the cluster report but before the
+	// message is sent. Releases up to 0.9 drop this field.
 	LastRunEnd int64 `json:"run_end,omitempty"`
 
 	// isLocal is true if only this node knows of the problem, because it could not be saved, as during an
@@ -143,7 +144,8 @@ func (t *tracker) mayEnd(now time.Time, n *notification) bool {
 // alert yet, or with an error that a pause hides. It omits ids that another node now reports.
 func (t *tracker) stillFailing(n *notification) (failing keys) {
 	for _, k := range n.Keys {
-		// The alert about interruptions stays open for ten minutes, which must not delay the end of a crash loop.
+		// An alert about interruptions stays open for ten minutes. It must not delay the recovery message of a
+		// failure, such as a crash loop.
 		holdsBack := func(a *alert) bool {
 			return slices.Contains(a.Keys, k) && (a.Kind != problems.InterruptedOften || !isFailure(n.Kind))
 		}
@@ -170,9 +172,9 @@ func (t *tracker) isReportedElsewhere(n *notification, k key) bool {
 	return t.role == standby && hasHolderAgain && hasProblem && !isNamed
 }
 
-// isHiddenByPause reports whether a job's hanging run or missed tick, or a crontab's failing check, is no longer shown
-// only because of a pause, which does not count as a recovery. A failed run needs no such check, because its alert
-// stays open during a pause.
+// isHiddenByPause reports whether the problem of n has disappeared only because of a pause, which does not
+// count as a recovery. A pause hides a job's hanging run or missed tick, and a crontab's failing eligibility
+// check. A failed run needs no such test, because its alert stays open during a pause.
 func (n *notification) isHiddenByPause(id highlander.IDStatus, members []highlander.Member) bool {
 	if n.Kind == problems.Stuck {
 		return cronline.IsPaused(id.Checkpoint) && problems.WhyIneligible(members, id.ID) != ""
@@ -184,10 +186,12 @@ func (n *notification) isHiddenByPause(id highlander.IDStatus, members []highlan
 	return job.Paused && max(job.LastSuccess.Unix(), job.AcknowledgedAt.Unix()) <= n.Since
 }
 
-// nextCall returns a notification for which --notify should run now, and the message to send: the first
-// message, the recovery, an update or a reminder for an error, or else the start or the end of a warning. It returns nil
-// if nothing is due. isRecordSaved is true if this node holds the reporter lease and has saved its checkpoint.
-// Otherwise only local notifications are sent.
+// nextCall returns a notification for which --notify should run now, and the message to send. For an error,
+// that is the first message, the recovery, an update or a reminder. If none of those is due, it is the start or
+// the end of a warning. nextCall returns nil if nothing is due.
+//
+// isRecordSaved is true if this node holds the reporter lease and has saved its checkpoint. Otherwise only
+// local notifications are sent.
 func (t *tracker) nextCall(now time.Time, isRecordSaved bool) (*notification, Message) {
 	for _, n := range t.notifications {
 		isOurs := n.isLocal || isRecordSaved && t.hasAnswer()
@@ -209,8 +213,9 @@ func (t *tracker) nextCall(now time.Time, isRecordSaved bool) (*notification, Me
 	return nil, Message{}
 }
 
-// isUpdateDue reports whether a job of n has failed by itself since a message about its interrupted run. The job's
-// kind of problem stays the same, so the new failure is sent as a further message of n.
+// isUpdateDue reports whether it is time to send a failed run of a job for which n has reported only
+// interrupted runs: see unreportedFailure. Both outcomes are the same kind of problem, so the failed run is
+// sent as an update of n rather than as a new notification.
 func (t *tracker) isUpdateDue(now time.Time, n *notification) bool {
 	return now.Unix() >= n.RecoveryNotBefore && slices.ContainsFunc(n.Keys, func(k key) bool {
 		at := n.unreportedFailure(t.statusByKey[k])
@@ -218,8 +223,8 @@ func (t *tracker) isUpdateDue(now time.Time, n *notification) bool {
 	})
 }
 
-// isSuperseded reports whether the id k has failed since its error of the given kind began. The messages about that
-// failure then describe the id's current error.
+// isSuperseded reports whether kind is not a failure (see isFailure), and the id k also has an open alert about
+// a failure. That alert is the newer one, so its messages describe the id's current error.
 func (t *tracker) isSuperseded(k key, kind problems.Kind) bool {
 	return !isFailure(kind) && slices.ContainsFunc(t.alerts, func(a *alert) bool { return isFailure(a.Kind) && slices.Contains(a.Keys, k) })
 }
@@ -279,8 +284,9 @@ func (t *tracker) prepareForExit() {
 	}
 }
 
-// isNotified reports whether the id k has a notification that stands for an error of the given kind. Any failure (see
-// isFailure) needs the notification of a failure.
+// isNotified reports whether an existing notification of the id k covers an error of the given kind. A
+// notification about a failure (see isFailure) covers every kind. Any other notification covers every kind
+// except failures.
 func (t *tracker) isNotified(k key, kind problems.Kind) bool {
 	return slices.ContainsFunc(t.notifications, func(n *notification) bool {
 		return slices.Contains(n.Keys, k) && (isFailure(n.Kind) || !isFailure(kind))

@@ -43,8 +43,9 @@ func (t *tracker) adjustIfCutOff(a alert) alert {
 }
 
 // isFalseAlarm reports whether an unsent notification about an outage or a missing holder can be dropped,
-// because the cluster now shows that its ids had a holder all along: their current leases began before the
-// notification was due, and they have no error now that only this notification would report.
+// because the cluster now shows that its ids had a holder all along. Their current leases must have begun
+// before the notification was due. In addition, none of the ids may have a current error that would go
+// unreported without this notification.
 func (t *tracker) isFalseAlarm(n *notification) bool {
 	isOfHolders := n.Kind == NoAnswer || n.Kind == problems.NoHolder
 	lackedHolder := func(k key) bool {

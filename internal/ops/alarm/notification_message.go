@@ -29,7 +29,8 @@ func (t *tracker) ofFirstCall(n *notification) Message {
 	return m
 }
 
-// ofUpdate returns the message about the jobs of n that have begun to fail by themselves: see isUpdateDue.
+// ofUpdate returns the message about the jobs of n that had a failed run after n reported only interrupted
+// runs: see isUpdateDue.
 func (t *tracker) ofUpdate(n *notification) Message {
 	var ids []idProblem
 	for _, k := range n.Keys {

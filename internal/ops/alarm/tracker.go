@@ -36,8 +36,8 @@ const (
 // tracker decides which messages to send, based on successive cluster reports (the results of Inspect), and
 // remembers what has been sent. It does no I/O and reads no clock.
 //
-// Invariant: an id is in at most one alert of a failure (see isFailure), and in at most one alert of another error,
-// which is then the older of the two.
+// Invariant: an id is in at most two alerts: one about a failure (see isFailure), and one about any other
+// error. If the id is in both, the alert about the failure is the newer one.
 type tracker struct {
 	program       Program
 	alerts        []*alert        // open errors, for --on-failure and --on-recovery; oldest first
@@ -287,7 +287,9 @@ func (t *tracker) reportLastingErrors(now time.Time, assessment problems.Assessm
 		since := cmp.Or(before[k], now)
 		t.failingSince[k] = since
 		byKind[p.Kind] = append(byKind[p.Kind], idProblem{key: k, id: id.ID, node: lastNode(id), since: cmp.Or(p.Since, since), problem: p})
-		// Report interruptions early. The next interruption may cut this node off, which would restart its timer.
+		// The holder of the reporter lease reports frequent interruptions without waiting for ReportAfter. The
+		// next interruption may cut this node off, which would reset failingSince, so that wait might never
+		// end.
 		hasLasted := now.Sub(since) >= ReportAfter || p.Kind == problems.InterruptedOften && t.hasLease && !awaitsStandbys(id, now)
 		if hasLasted && !slices.Contains(due, p.Kind) {
 			due = append(due, p.Kind)
@@ -300,8 +302,9 @@ func (t *tracker) reportLastingErrors(now time.Time, assessment problems.Assessm
 	return messages
 }
 
-// awaitsStandbys reports whether the standbys of an id may still be returning from the same outage as its holder. A
-// message about interruptions waits for them, because only they can show that the server was away for all nodes.
+// awaitsStandbys reports whether the id's lease began so recently that its standbys may still be reconnecting
+// after the same outage. A message about interruptions is delayed until they have had time to reconnect,
+// because only their hints can show that the outage affected all nodes, and not just the holder.
 func awaitsStandbys(id highlander.IDStatus, now time.Time) bool {
 	return now.Sub(id.Holder.Since).Abs() < problems.ReconnectTime
 }
@@ -340,8 +343,10 @@ func (t *tracker) add(m Message, keys ...key) (isNew bool) {
 // reportRecoveries closes each alert whose ids have all recovered or been removed from the cluster, and returns
 // the recovery messages.
 //
-// An id that was never held is listed only through the sessions of the nodes that want it, and those disappear while
-// the server refuses writes. So a missing id counts as removed only if isSelfHeard shows that the server stores sessions.
+// An id that is missing from the cluster report has not always been removed. If it was never held, it is listed
+// only through the sessions of the nodes that want it, and sessions disappear while the server refuses writes.
+// So a missing id counts as removed only if isSelfHeard is true: the report lists this node as responsive,
+// which shows that the server stores sessions.
 func (t *tracker) reportRecoveries(now time.Time, assessment problems.Assessment, isSelfHeard bool) []Message {
 	isFailing := map[key]bool{}
 	for _, id := range assessment.IDs {
@@ -353,7 +358,8 @@ func (t *tracker) reportRecoveries(now time.Time, assessment problems.Assessment
 	before := t.passingSince
 	t.passingSince = map[key]time.Time{}
 	return t.closeAlerts(func(a *alert, k key) bool {
-		// Interruptions that only slow down for a while must not cause a recovery and another message.
+		// Keep the alert open if the interruptions have only become less frequent. Otherwise each lull would
+		// cause a recovery, and then another message.
 		hasSlowedDown := a.Kind == problems.InterruptedOften && t.problemOf(k).Kind == problems.Interrupted
 		isUnknown := k != clusterKey && t.statusByKey[k].ID == "" && !isSelfHeard
 		if isFailing[k] || hasSlowedDown || isUnknown {
@@ -394,7 +400,7 @@ func (t *tracker) hasAlert(k key) bool {
 	return slices.ContainsFunc(t.alerts, func(a *alert) bool { return slices.Contains(a.Keys, k) })
 }
 
-// isCovered reports whether an open alert of the id k stands for the failure f: see alert.covers.
+// isCovered reports whether an open alert of the id k already accounts for the failure f: see alert.covers.
 func (t *tracker) isCovered(k key, f highlander.Failure, checkpoint []byte) bool {
 	return slices.ContainsFunc(t.alerts, func(a *alert) bool { return slices.Contains(a.Keys, k) && a.covers(f, checkpoint) })
 }

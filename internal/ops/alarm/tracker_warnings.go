@@ -50,7 +50,7 @@ func (t *tracker) isWarningToSend(id highlander.IDStatus, p problems.Problem, no
 	switch p.Kind {
 	case problems.Paused, problems.Unsteady: // a pause is intentional, and a child that failed is restarted
 		return false
-	case problems.Interrupted: // the alert about frequent interruptions stays open for as long as this warning
+	case problems.Interrupted: // an alert about frequent interruptions stays open during this warning, and covers it
 		return !t.hasAlert(keyOf(id)) && !awaitsStandbys(id, now)
 	case problems.NoStandby:
 		// Avoid redundant messages. A missing host gets its own warning, and all jobs of a crontab have the

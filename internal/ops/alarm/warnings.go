@@ -36,8 +36,8 @@ type warningID struct {
 const ofCluster = ""
 
 // delay returns how long a warning must last before it is sent. The delay is short for the warnings that two
-// nodes held an id at once, because they describe a past event, and would disappear just as warnAfter ends.
-// Interruptions have no delay, because each further one would reset the timer.
+// nodes held an id at once, because they describe a past event, and would disappear just as warnAfter ends. A
+// warning about interruptions is not delayed, because each further interruption would reset the timer.
 func (w warning) delay() time.Duration {
 	switch w.group {
 	case problems.RanTwice, problems.HeldTwice:
@@ -56,15 +56,16 @@ type firstSeen struct {
 	since   time.Time
 }
 
-// flapping times the warning about unreachable hosts across short gaps. A host whose link flaps is missing from
-// only some cluster reports, and may also keep the cluster from answering, so its warning would never last.
+// flapping measures how long the warning about unreachable hosts has lasted, ignoring short gaps. A host whose
+// link flaps is unreachable in only some cluster reports, and may also keep the cluster from answering. If each
+// gap reset the timer, the warning would never last long enough to be sent.
 type flapping struct {
 	first    firstSeen
 	lastSeen time.Time
 }
 
-// observe returns since when the hosts of w have been unreachable, apart from gaps that are too short to end a
-// warning. If there was such a gap, it says so in the text of w.
+// observe returns when the hosts of w became unreachable, ignoring gaps shorter than warningEndsAfter. If there
+// was such a gap, observe adds to the text of w that the hosts have been unreachable repeatedly.
 func (f *flapping) observe(now time.Time, w *warning) firstSeen {
 	if f.first.subject != w.id || now.Sub(f.lastSeen) >= warningEndsAfter {
 		f.first = firstSeen{w.id, now}
@@ -152,7 +153,8 @@ func (ws *warnings) endNotifications(now time.Time, mayBeHidden func(warningID) 
 // addNotification creates a notification for a warning that is due. It includes all other current warnings of
 // the same group that have no notification yet, even if they are not due.
 //
-// The jobs of a crontab get their leases back one by one, so an interrupted id joins the notification of the others.
+// A warning about interruptions is added to the group's existing notification, if there is one. The jobs of a
+// crontab get their leases back one by one, and would otherwise cause separate messages.
 func (ws *warnings) addNotification(due warning) {
 	i := slices.IndexFunc(ws.notifications, func(n *warningNotification) bool { return n.Group == due.group })
 	if i < 0 || due.group != problems.Interrupted {

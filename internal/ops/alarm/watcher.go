@@ -291,10 +291,12 @@ func (w *Watcher) round(ctx context.Context) {
 	}
 }
 
-// noRecords is the cause of a report that lacks even this node, if the cluster states no other cause.
+// noRecords is the error text for an empty cluster report, which does not list even this node. It is used if
+// the report does not state a cause.
 const noRecords = "its records are gone, as when the table was dropped, and this node has not stored them again"
 
-// inspect returns an error for an empty report, because that has no id that could show a problem.
+// inspect returns a cluster report. It treats an empty report as an error, because the problem would otherwise
+// go unnoticed: the report contains no id to raise an alert for.
 func (w *Watcher) inspect(ctx context.Context) (highlander.Report, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, inspectTimeout, fmt.Errorf("no answer within %v", inspectTimeout))
 	defer cancel()

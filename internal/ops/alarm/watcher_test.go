@@ -391,7 +391,7 @@ func (d *droppable) Swap(ctx context.Context, records ...store.Record) error {
 	return d.Store.Swap(ctx, records...)
 }
 
-// The nodes leave a dropped table to a restore, and meanwhile read it as empty.
+// The nodes do not recreate a dropped table, so that it can be restored. Until then they read it as empty.
 func TestMissingRecordsAreReportedAsAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := storetest.NewServer()

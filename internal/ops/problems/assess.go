@@ -77,7 +77,7 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 		own = moreUrgent(checks.holderProblem(*id), own)
 		isHeldBack := own.Kind == Overdue || own.Kind == LongQueued
 		if isHeldBack && checks.failsOnHolder(crontabs[cronline.OriginOf(id.Checkpoint).Crontab]) {
-			continue // the problem of the crontab says why
+			continue // the crontab's own problem already explains the delay
 		}
 		ofNodes := moreUrgent(a.copies.problemOf(*id), revisions.problemOf(*id, now))
 		if p := cluster.explain(*id, checks.explain(*id, moreUrgent(own, ofNodes))); p.Kind != "" {

@@ -57,8 +57,9 @@ func WhyIneligible(members []highlander.Member, id string) string {
 	return ""
 }
 
-// failsOnHolder reports whether the holder of an id fails the check. Only the holder of a crontab says so, while it
-// waits for a standby, or for its runs to end. That does not count during a pause, in which no run is wanted.
+// failsOnHolder reports whether the holder of an id fails its eligibility check. A holder publishes a failed
+// check only if the id is a crontab, while it waits for a standby or for its runs to end. The result is false
+// for a paused crontab, which would not start runs anyway.
 func (c failedChecks) failsOnHolder(id highlander.IDStatus) bool {
 	return id.Holder.Node != "" && slices.Contains(c[id.ID].nodes, id.Holder.Node) && !cronline.IsPaused(id.Checkpoint)
 }

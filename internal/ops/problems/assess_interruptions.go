@@ -12,32 +12,36 @@ import (
 	"highlander/internal/hooks"
 )
 
-// ReconnectTime is how long after an outage the nodes need to reconnect, and to publish whether they have shared it.
+// ReconnectTime is how long the nodes need after an outage to reconnect, and to publish whether the outage
+// affected them too.
 const ReconnectTime = 4 * time.Second
 
 const (
-	// interruptionGap is the longest time between two interruptions of one series. A series is shown for as long
-	// after its last interruption, so the problem does not come and go with a link that flaps.
+	// interruptionGap is the longest time between two interruptions of one series. A series also remains
+	// visible for this long after its last interruption, so that the problem does not come and go while a link
+	// flaps.
 	interruptionGap = 10 * time.Minute
 
-	// manyInterruptions is the length at which every series is a problem. A shorter series can be maintenance,
-	// such as a switch-over of the server and the switch back.
+	// manyInterruptions is the number of interruptions that makes a series a problem, whatever their cause. A
+	// shorter series can be maintenance, such as a switch-over of the server and the switch back.
 	manyInterruptions = 3
 
-	// burstTime is how recent manyInterruptions must be to count as an error. At a slower rhythm, the child
-	// works most of the time.
+	// burstTime is how recent the last manyInterruptions interruptions must all be for the series to count as
+	// an error. If interruptions are less frequent, the child works most of the time.
 	burstTime = 3 * time.Minute
 
-	// standbyReturnTime is how much later than the holder a standby may return from an outage of the server.
+	// standbyReturnTime is how much longer than the holder a standby may take to reconnect after a server outage.
 	standbyReturnTime = 30 * time.Second
 
-	// leaseEndDelay is how long a lost lease may outlast its outage or its run, because a job first tries to save its result.
+	// leaseEndDelay is how much later than the outage, or the interrupted run, a lost lease may end. The delay
+	// arises because a job first tries to save its result.
 	leaseEndDelay = 10 * time.Second
 )
 
-// interruptionProblem returns the problem of a running id whose holders keep losing the lease, or the zero value.
-// It is only a warning if the id has left the host that lost it, because the work is being done. For a job or a
-// crontab it is always a warning: no run may have been going, and a run that was cut short is an error by itself.
+// interruptionProblem returns the problem of a running id whose holders keep losing the lease, or the zero
+// value. The problem is only a warning if the id has moved away from the host that kept losing it, because the
+// work is being done again. For a job or a crontab it is always a warning: the interruptions may have fallen
+// between runs, and an interrupted run is reported as a separate error.
 func interruptionProblem(id highlander.IDStatus, members []highlander.Member, now time.Time) Problem {
 	series := interruptions(id, now)
 	if id.State != highlander.IDRunning || len(series) < 2 {
@@ -64,16 +68,17 @@ func interruptionProblem(id highlander.IDStatus, members []highlander.Member, no
 		p.Kind, p.Since, p.isEvent = InterruptedOften, series[len(series)-1].Time, false
 	}
 	lacksStandby := id.Holder.Next == "" && now.Sub(id.Holder.Since) >= standbyReturnTime
-	if lacksStandby && !isScheduled(id) { // this problem hides NoStandby
+	if lacksStandby && !isScheduled(id) { // say so here, because this problem is shown instead of NoStandby
 		p.cause += "; no other node would take over"
 	}
 	p.Detail = p.cause
 	return p
 }
 
-// interruptions returns the id's current series of lost leases, the newest first. The death of a process is no
-// interruption, and deaths in a row are a crash loop. But the history also says "died" of a process that was
-// frozen or is still cut off, so that counts if the process has lost the lease more than once.
+// interruptions returns the id's current series of lost leases, newest first. The death of a process does not
+// count as an interruption, and repeated deaths are reported as a crash loop. But the history also records
+// ReasonDied for a process that was only frozen, or is still cut off. So such an entry does count if the same
+// process has lost the lease more than once.
 func interruptions(id highlander.IDStatus, now time.Time) (series []highlander.LeaseEnd) {
 	if DeathsInRow(id) >= hooks.CrashLoopFailures && !isScheduled(id) {
 		return nil
@@ -90,15 +95,16 @@ func interruptions(id highlander.IDStatus, now time.Time) (series []highlander.L
 	return series
 }
 
-// wasConnectedAt reports whether a node has been a member since before t. All nodes join anew after an outage of
-// the server that is long enough to move an id.
+// wasConnectedAt reports whether a node has been a member since before t. If so, there has been no server
+// outage since t that was long enough to move an id, because all nodes rejoin after such an outage.
 func wasConnectedAt(node string, members []highlander.Member, t time.Time) bool {
 	return slices.ContainsFunc(members, func(m highlander.Member) bool { return m.Node == node && m.Since.Before(t) })
 }
 
-// wasServerAway reports whether an outage of the server has caused a loss. Another host must have had a series of
-// outages around that loss. So must the node of the loss, if it has the id again. Otherwise that node may be gone, or
-// rest without having published its return.
+// wasServerAway reports whether a lease was lost because of a server outage. The evidence is that a node on
+// another host has published a series of outages around the time of the loss. If the node that lost the lease
+// holds the id again, it must have published such a series too. If it does not hold the id, its hint is not
+// required: the node may be gone, or may be a resting standby that has not published its reconnection yet.
 func wasServerAway(loss highlander.LeaseEnd, holder highlander.Holder, members []highlander.Member) bool {
 	isShared := false
 	for _, m := range members {
@@ -112,13 +118,13 @@ func wasServerAway(loss highlander.LeaseEnd, holder highlander.Holder, members [
 	return isShared
 }
 
-// wasStoppedAfter reports whether the lease that followed a loss ended in a shutdown.
+// wasStoppedAfter reports whether the lease that followed a loss was on the same host, and ended in a shutdown.
 func wasStoppedAfter(loss highlander.LeaseEnd, history []highlander.LeaseEnd) bool {
 	i := slices.Index(history, loss)
 	return i > 0 && history[i-1].Reason == highlander.ReasonStopped && Host(history[i-1].Node) == Host(loss.Node)
 }
 
-// serverState describes the server that has caused a loss.
+// serverState describes the state of the server at the time when it caused the loss of a lease.
 func serverState(loss highlander.LeaseEnd) string {
 	if cause := servererr.Cause(loss.Server); cause.IsReachable() {
 		return string(cause)

@@ -109,7 +109,7 @@ func isHang(ticks int64, sinceFirst time.Duration) bool {
 	return ticks >= hangsAfterTicks || ticks > 0 && sinceFirst > hangsAfter
 }
 
-// HasHung reports whether a run that has ended had counted as hanging.
+// HasHung reports whether a finished run lasted long enough to count as hanging before it ended.
 func HasHung(job cron.Status, run cron.Result) bool {
 	var ticks int64
 	first := endOf(run)

@@ -17,7 +17,7 @@ const (
 	maxOutage  = 2 * time.Minute  // outlasts the fail-over of a hosted database
 	maxVacancy = 30 * time.Second // outlasts the restart of a lone node
 
-	// maxOutputWait is how long the output of a failed run may be stored after its result.
+	// maxOutputWait is how long to wait for the output of a failed run, which may be stored later than its result.
 	maxOutputWait = 3 * time.Second
 )
 
@@ -29,9 +29,10 @@ type Follower struct {
 	tick    time.Time     // identifies the run; zero until it is known
 
 	run      cron.Result // as last seen
-	progress string      // what the wait is for
+	progress string      // describes what Await is waiting for
 
-	// When the last report with each of these properties was seen.
+	// answeredAt is when the cluster last answered. heldAt is the time from which maxVacancy is measured: when
+	// the job last had a holder that could continue the run, or the cluster last failed to answer.
 	answeredAt, heldAt time.Time
 
 	endedAt time.Time // when the result was first seen
@@ -117,8 +118,8 @@ func (f *Follower) isOwn(r cron.Result) bool {
 	return r.Manual && r.Tick.Equal(f.tick) && r.Outcome != cron.Skipped
 }
 
-// identify sets f.tick if the holder has not told it, as a holder up to 0.9 does not. The run is then the only new
-// triggered run.
+// identify sets f.tick if the holder's reply did not include the tick, as with releases up to 0.9. It looks for
+// a triggered run that is not in f.earlier, and returns an error if there are several.
 func (f *Follower) identify(runs []cron.Result) error {
 	runs = slices.DeleteFunc(runs, func(r cron.Result) bool {
 		isSame := func(other cron.Result) bool { return other.Tick.Equal(r.Tick) }
@@ -134,8 +135,8 @@ func (f *Follower) identify(runs []cron.Result) error {
 	return nil
 }
 
-// noteResult records the result of the run, and reports whether it is complete. The output of a failure is stored
-// separately, as the id's last failure.
+// noteResult records the result of the run, and reports whether the result is complete. The result of a failed
+// run may still lack its output, which is stored separately, in the id's last failure.
 func (f *Follower) noteResult(now time.Time, run cron.Result, failure *highlander.Failure) bool {
 	f.run, f.progress, f.endedAt = run, "it has ended", cmp.Or(f.endedAt, now)
 	if failure != nil && failure.Tick.Equal(run.Tick) {

@@ -45,7 +45,8 @@ func (s step) with(change func(*highlander.IDStatus)) step {
 	return s
 }
 
-// failingCheck puts the job into a crontab whose holder fails its eligibility check for a minute.
+// failingCheck makes the step last a minute, and puts the job into a crontab whose holder fails its eligibility
+// check.
 func (s step) failingCheck() step {
 	s.report.Members = []highlander.Member{{Node: "a#1", Hint: "ineligible=no+mount%0Ashop"}}
 	return s.lasting(time.Minute).with(func(id *highlander.IDStatus) {

@@ -29,7 +29,8 @@ func Trigger(ctx context.Context, id string, trigger func(context.Context) error
 	return f, trigger(cronline.WithTriggered(ctx, &f.tick))
 }
 
-// Await polls until the run has its final result, and returns that. Between two polls, it tells show what it waits for.
+// Await polls until the run has its final result, and returns that result. Between polls, it calls show with a
+// description of what it is waiting for.
 func (f *Follower) Await(ctx context.Context, inspect Inspect, show func(progress string)) (cron.Result, error) {
 	for pauses := (retry.Backoff{First: 50 * time.Millisecond, Max: time.Second}); ; {
 		report, inspectErr := inspect(ctx)
@@ -50,7 +51,7 @@ func Describe(id string, run cron.Result) string {
 	}
 
 	text := fmt.Sprintf("%s %s on %s", id, strings.ReplaceAll(string(run.Outcome), "-", " "), problems.Host(run.Node))
-	if run.Duration > 0 || run.Outcome != cron.Interrupted { // a node that dies leaves no duration
+	if run.Duration > 0 || run.Outcome != cron.Interrupted { // the duration is unknown if the node died
 		text += fmt.Sprint(" after ", run.Duration.Round(time.Millisecond))
 	}
 	if run.Attempts > 1 {

@@ -7,16 +7,18 @@ import (
 	"strings"
 )
 
-// fileMount is a file that is mounted by itself, as with "docker run -v ./crontab:/etc/crontab" or a
-// subPath in Kubernetes. Such a mount keeps the old file when git or an editor replaces it on the host.
+// fileMount describes the mount of a single file, as with "docker run -v ./crontab:/etc/crontab" or a subPath
+// in Kubernetes. When git or an editor replaces the file on the host, the mount becomes stale: it still shows
+// the old file.
 //
-// The mount table of Linux shows that: the name of the mount's source changes when the file is renamed,
-// and ends in "//deleted" when it is deleted. A link count of zero would be easier to read, but misses a
-// file that was renamed to a backup, and also occurs for a here-document and on some file systems.
+// Linux's mount table reveals a stale mount: the path of the mount's source changes when the old file is
+// renamed, and ends in "//deleted" when that file is deleted. Testing for a link count of zero would be
+// simpler, but would miss a file that was renamed to a backup. The link count is also zero for a here-document
+// and on some file systems.
 type fileMount struct {
-	id     string // differs for another mount at the same point
+	id     string // distinguishes mounts at the same mount point
 	point  string // where the file is mounted
-	source string // the last element of its path on the host
+	source string // the last element of the file's path on the host
 }
 
 // mountOf returns the mount of a file, or the zero value if the file is not a mount point.
@@ -32,7 +34,7 @@ func mountOf(file string) fileMount {
 
 var mountEscaper = strings.NewReplacer(" ", `\040`, "\t", `\011`, "\n", `\012`, `\`, `\134`)
 
-// findMount returns the last mount at point, which hides the earlier ones.
+// findMount returns the last mount at point that mountinfo lists, because that mount hides any earlier ones.
 func findMount(mountinfo, point string) (m fileMount) {
 	const idField, sourceField, pointField = 0, 3, 4
 	escaped := mountEscaper.Replace(point)
@@ -44,7 +46,8 @@ func findMount(mountinfo, point string) (m fileMount) {
 	return m
 }
 
-// isStale reports whether file still leads to m, and the source of m has lost its name since.
+// isStale reports whether m is still the mount of file, but its source file on the host has been renamed or
+// deleted since m was read from the mount table.
 func (m fileMount) isStale(file string) bool {
 	if m.point == "" {
 		return false

@@ -113,8 +113,8 @@ func (r *Reloader) read() snapshot {
 	return snapshot{data: data, err: err}
 }
 
-// checkMount warns when the mount of the file becomes stale, and again at each request. That is no
-// failed reload: the new file may have the same content, and a restart would load it.
+// checkMount warns when the mount of the file becomes stale, and again at each requested reload. A stale mount
+// does not count as a failed reload: the new file may have the same content, and a restart would load it.
 func (r *Reloader) checkMount(requested bool) {
 	stale := r.file.mount.isStale(r.file.Path)
 	if stale && (requested || !r.stale) {
@@ -148,7 +148,7 @@ func (r *Reloader) reload(content snapshot) {
 
 	isOldFile := r.stale && content.equal(r.active)
 	r.active = content
-	r.update(jobs) // even of the old file, since its users may have changed
+	r.update(jobs) // even for an unchanged file, because the accounts of its users may have changed
 	if isOldFile {
 		return
 	}

@@ -1,8 +1,9 @@
-// Package daemonclient warns of commands that have another process run a unit or a container. That work
-// is no descendant of the command, so it survives when the command is killed.
+// Package daemonclient warns about commands that use a client, such as systemctl or docker, to ask another
+// process to run a unit or a container. The unit or container is not a descendant of the command, so it keeps
+// running when the command is killed.
 //
-// The package does not look into script files. It does not know the options of the clients either, so it
-// takes any argument for the subcommand.
+// The package does not read script files. It does not parse the options of the clients either, so an argument
+// in any position can be taken for the subcommand.
 package daemonclient
 
 import (
@@ -23,7 +24,7 @@ var (
 	// wrappers are programs and shell words that execute their arguments.
 	wrappers = []string{"sudo", "env", "exec", "nice", "nohup", "ionice", "chronic", "timeout", "flock", "npx", "if", "then", "else", "do", "{"}
 
-	// optionWithValue matches the usual options of the wrappers whose value is the next argument.
+	// optionWithValue matches the common wrapper options that take the next argument as their value.
 	optionWithValue = regexp.MustCompile(`^-[a-zA-Z]*[ugCD]$|^--(?:user|group|chdir|unset)$`)
 
 	// shellToken matches a word of a shell command, with its quotes and substitutions, or an operator that ends a
@@ -34,7 +35,7 @@ var (
 // WarnOfWorker warns if the command of a worker starts a unit or a container.
 func WarnOfWorker(log *slog.Logger, args []string) {
 	if client, verbAndArgs := find(args); verbAndArgs != nil {
-		if client == "pm2" { // even with --no-daemon, it hands the program to a PM2 that is already running
+		if client == "pm2" { // even with --no-daemon, pm2 passes the program to a PM2 daemon if one is running
 			log = log.With("hint", "use pm2-runtime instead")
 		}
 		log.Warn("the command starts a unit or container that can outlive the lease and run twice; "+
@@ -46,9 +47,9 @@ func WarnOfWorker(log *slog.Logger, args []string) {
 const JobWarning = "a time-out or a stop ends only the client, and the work goes on in its container beside the next run; " +
 	`use "docker run --init", or "timeout" inside the container`
 
-// OutlivesStop reports whether the command of a job runs its work in a container, without a remedy of
-// [JobWarning]. A job such as "systemctl restart nginx" or "docker compose up -d" does not count, since
-// it is meant to leave its work behind.
+// OutlivesStop reports whether the command of a job runs its work in a container, and uses neither of the
+// remedies that [JobWarning] suggests. It returns false for a job such as "systemctl restart nginx" or "docker
+// compose up -d", whose work is meant to outlive the command.
 func OutlivesStop(args []string) bool {
 	if _, verbAndArgs := find(args); verbAndArgs != nil {
 		hasRemedy := slices.ContainsFunc(leadingOptions(verbAndArgs), harmlessOption.MatchString) ||
@@ -72,8 +73,9 @@ var (
 	scriptOption = regexp.MustCompile(`^-[a-z]*c$`)
 )
 
-// leadingOptions returns the options of a subcommand, without those of the container's program. Any option
-// may have a value, so they end at the second word in a row that is no option.
+// leadingOptions returns the options of a subcommand, but not the options of the program in the container. Any
+// option may take a value, so the list ends at the first word that is not an option and does not follow an
+// option.
 func leadingOptions(verbAndArgs []string) []string {
 	end := 1
 	for end < len(verbAndArgs) && (strings.HasPrefix(verbAndArgs[end], "-") || strings.HasPrefix(verbAndArgs[end-1], "-")) {
@@ -90,7 +92,7 @@ func unquote(word string) string {
 	return word
 }
 
-// splitScript returns the words of each command in a line for the shell.
+// splitScript splits a shell command line into commands, and each command into words.
 func splitScript(script string) [][]string {
 	commands := [][]string{nil}
 	for _, token := range shellToken.FindAllString(script, -1) {
@@ -106,8 +108,8 @@ func splitScript(script string) [][]string {
 	return commands
 }
 
-// find returns the client with which a command starts work, and its arguments from the subcommand on.
-// They are nil if the command does not start work.
+// find returns the client that a command uses to start work, and the client's arguments, beginning with the
+// subcommand. It returns "" and nil if the command does not start work through a client.
 func find(args []string) (client string, verbAndArgs []string) {
 	args = withoutWrappers(args)
 	verb := slices.IndexFunc(args, func(arg string) bool { return slices.Contains(startVerbs, arg) })

@@ -15,7 +15,7 @@ func TestCrontabLeavesAHostWithoutItsMountAndIsReset(t *testing.T) {
 	d := deployEmbedded(t)
 	deploy := func(host string) (_ *process, mount string) {
 		mount = writeFile(t, "mount", "", 0o600)
-		file := writeFile(t, "shop", "# id: payout\n0 0 29 2 * rm \"$MOUNT\"; exit 1\n", 0o600) // the mount goes during the run
+		file := writeFile(t, "shop", "# id: payout\n0 0 29 2 * rm \"$MOUNT\"; exit 1\n", 0o600) // the run removes the mount
 		p := prepare(t, "cron", "--cluster", d.url(host), "--id", "shop", "--file", file, "--only-if", `test -e "$MOUNT"`)
 		p.cmd.Env = append(p.cmd.Env, "MOUNT="+mount)
 		p.start()

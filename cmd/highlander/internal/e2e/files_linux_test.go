@@ -324,7 +324,7 @@ func TestCrontabThatIsMountedByItselfAndReplacedIsStale(t *testing.T) {
 			p.under("unshare", "--mount", "sh", "-c", `mount --bind "$0" "$1" && shift && exec "$@"`, onHost, mounted).start()
 			p.stderr.next("the crontab has a job")
 
-			// Neither an edit in place nor a new name for the directory makes the mount stale.
+			// Neither editing the file in place nor renaming its directory makes the mount stale.
 			moved := filepath.Join(t.TempDir(), "moved")
 			must(t, os.Rename(filepath.Dir(onHost), moved))
 			onHost = filepath.Join(moved, "crontab")

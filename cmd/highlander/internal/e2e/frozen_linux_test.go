@@ -73,8 +73,9 @@ func TestCommandOfAFrozenHighlanderIsKilledBeforeAnotherStarts(t *testing.T) {
 	mustNotOverlap(t, append(others, first)...)
 }
 
-// The successor is frozen while the first holder wakes, so the first holder cannot hear of it before
-// the second stall. That stall would use up any wait of a fixed length.
+// The successor is frozen while the first holder wakes, so the first holder cannot learn of the take-over
+// before it stalls again. If the first holder only waited for a fixed time before restarting its command, that
+// time would pass during the second stall.
 func TestHolderThatStallsTwiceStartsNoSecondCommand(t *testing.T) {
 	t.Parallel()
 	lock := filepath.Join(t.TempDir(), "lock")
@@ -92,7 +93,7 @@ func TestHolderThatStallsTwiceStartsNoSecondCommand(t *testing.T) {
 	must(t, servers.Freeze(first.cmd.Process.Pid))
 	time.Sleep(5 * time.Second) // the duration of the fault
 	thaw(t, first.cmd.Process.Pid)
-	time.Sleep(500 * time.Millisecond) // time for a wrong start
+	time.Sleep(500 * time.Millisecond) // long enough to start a second command by mistake
 
 	thaw(t, second.cmd.Process.Pid)
 	first.stderr.next("lease lost")

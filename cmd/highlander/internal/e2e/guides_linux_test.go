@@ -213,8 +213,8 @@ func (r *reader) checkOtherCommand(c containerSpec) {
 	other.exits(0)
 }
 
-// No image is built: the binary must be static, and the Dockerfile's command must run the worker,
-// but only in a container that is given a URL.
+// The test does not build an image. It checks that the binary is static, and that the Dockerfile's command runs
+// the worker only if the container is given a cluster URL.
 func TestGuideToImages(t *testing.T) {
 	r := newReaderOnPostgres(t)
 	r.install("worker")

@@ -82,7 +82,8 @@ func TestCrontabForgetsNothingWhenItsOnlyNodeIsKilled(t *testing.T) {
 		t.Errorf("the job is %+v, and its failure %+v", job, status.Failure)
 	}
 
-	// The folder is in use: an error if the URL names it, and otherwise the node runs and waits for it.
+	// The folder is in use. That is an error if the URL names the folder. Otherwise the node runs anyway, and
+	// waits for the folder to become free.
 	named := start(t, "run", "--id", "shop", "--cluster", alone+"?state="+filepath.Join(dir, "highlander-shop"), "--", "true")
 	named.exits(cli.ExitFailure)
 	named.stderr.has("a running process uses it")

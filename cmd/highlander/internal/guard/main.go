@@ -26,7 +26,7 @@ func Main(openStore func(url string) (store.Store, error)) {
 	if !guardproc.HasSession() {
 		return
 	}
-	workdir.Init(guardproc.WorkDir()) // the URL of the server may name files
+	workdir.Init(guardproc.WorkDir()) // the server's URL may contain relative file paths
 	endSession(guardproc.Serve(), openStore)
 	os.Exit(0)
 }

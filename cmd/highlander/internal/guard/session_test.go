@@ -57,7 +57,7 @@ type leaseStore struct {
 	addr string
 }
 
-// addrFile stands for a URL that names a file. The file has the address.
+// addrFile stands for a URL that refers to a file. The file contains the server's address.
 const addrFile = "address"
 
 func openLeaseStore(addr string) (_ store.Store, err error) {

@@ -18,16 +18,17 @@ const maxAlarmCommands = 8
 const (
 	notifyFlag = "--notify"
 
-	// The shell's exit codes for a program that it has not started.
+	// The shell's exit codes for a program that it could not start.
 	exitCannotExecute = 126
 	exitNotFound      = 127
 )
 
-// run runs the command of a flag for a message. A broken release must not silence the message about it, so a command
-// that cannot start there is run in the release in which highlander was started.
+// run sends a message by running the command of a flag such as --notify. A deploy of a broken release may break
+// that command too, and so suppress the message about the release. If the command cannot start in the current
+// release, run therefore falls back to the first release: the directory in which highlander was started.
 //
-// Any other failure of --notify may or may not come from the release, so its second try is made in the first release.
-// Later tries go there only rarely, because that command may be out of date.
+// If --notify starts but fails, the current release may or may not be the cause, so the first retry runs in the
+// first release. After that, only every eighth retry does, because the command there may be out of date.
 func (a *Alarm) run(flag string, args, env []string, retries int) error {
 	former, hasFormer := workdir.Former()
 	var err error
@@ -49,10 +50,10 @@ func hasNotStarted(err error) bool {
 	return ok && (exit.Code == exitNotFound || exit.Code == exitCannotExecute)
 }
 
-// runIn runs a command in dir, or in highlander's working directory if dir is empty, and returns its result when
-// its main process has exited. The processes that it has forked may go on until its time-out, because sendmail often
-// delivers in such a process. They do not change the result, and do not delay the saving of that result or the next
-// message.
+// runIn runs a command in dir, or in highlander's working directory if dir is empty. It returns the result as
+// soon as the command's main process has exited. Forked processes may keep running until the command times out,
+// because sendmail often delivers mail in a forked process. They do not change the result, and delay neither
+// the saving of the result nor the next message.
 func (a *Alarm) runIn(dir, flag string, args, env []string) error {
 	select {
 	case a.slots <- struct{}{}:

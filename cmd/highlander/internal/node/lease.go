@@ -55,8 +55,9 @@ func Deadline(leaseEnd time.Time, patience time.Duration) time.Time {
 
 // commandDeadline returns the deadline function for one run of a command under the lease in ctx.
 //
-// Its first call, which the guard's client makes before it checks ctx and starts the command, also confirms the lease.
-// A freeze before that confirmation cannot go unnoticed, and a freeze after it lets the deadline pass.
+// The function's first call also confirms the lease. The guard's client makes that call before it checks ctx
+// and starts the command. So a freeze cannot cause a start under a lost lease: the confirmation detects an
+// earlier freeze, and a later freeze makes the deadline expire.
 func commandDeadline(ctx context.Context, patience time.Duration) func() time.Time {
 	lease, _ := highlander.FromContext(ctx)
 	confirm := sync.OnceFunc(func() { hooks.ConfirmLease(ctx) })
@@ -67,8 +68,9 @@ func commandDeadline(ctx context.Context, patience time.Duration) func() time.Ti
 	}
 }
 
-// AwaitLease is called by a child that has missed its deadline. It returns when the lease in ctx has turned out to
-// last, or ctx has ended. A child that returned earlier would count as failed, although it has lost its lease.
+// AwaitLease waits until the lease in ctx is known to be still valid, or until ctx ends. A child calls it after
+// missing its deadline. If the child returned at once, it would count as failed even if it had in fact lost its
+// lease.
 func AwaitLease(ctx context.Context) {
 	lease, _ := highlander.FromContext(ctx)
 	for hooks.ConfirmLease(ctx) {

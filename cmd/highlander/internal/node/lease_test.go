@@ -34,7 +34,7 @@ func TestCommandIsKilledBeforeAnotherNodeMayStart(t *testing.T) {
 	})
 }
 
-// stalledCluster has leases with a fixed expiry, whose Confirm takes confirmTime.
+// stalledCluster grants leases that expire at a fixed time, and whose Confirm method takes confirmTime.
 type stalledCluster struct {
 	highlander.Cluster
 	expires     time.Time

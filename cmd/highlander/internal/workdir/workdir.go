@@ -1,13 +1,15 @@
-// Package workdir keeps relative paths working across a deploy: they are relative to the name of the
-// directory in which highlander was started, wherever that name leads now.
+// Package workdir keeps relative paths working across a deploy. It remembers the name (the absolute path) of
+// the directory in which highlander was started, and resolves relative paths against the directory that this
+// name currently points to.
 //
-// The name may contain a symbolic link, such as /srv/app/current, which a deploy turns to a new
-// release. The process follows it by changing its directory before it uses a relative path. Prefixing
-// each path with the name would be simpler, but would change the paths in messages, and would fail
-// while the name leads nowhere: when the link is missing, the directory was renamed, or the user may
-// not enter its parents. The process then stays where it is.
+// The name may contain a symbolic link, such as /srv/app/current, which a deploy switches to a new release. The
+// process follows the link by changing its directory before it uses a relative path. If the name cannot be
+// resolved, the process keeps its directory. That happens when the link is missing, the directory was renamed,
+// or the user may not enter its parents. Prefixing each path with the name would be simpler, but would fail in
+// those cases, and would change the paths in messages.
 //
-// Commands do not use this package, because a file system can block. Their guard enters the directory.
+// This package is not used to start commands, because a file system can block. A command's guard changes to the
+// directory instead.
 package workdir
 
 import (
@@ -25,10 +27,10 @@ import (
 // These are set by Init.
 var (
 	name  string // "" if it is unknown
-	first string // where name led at the start
+	first string // the directory that name pointed to at the start
 )
 
-// lastFound maps a relative path of the cluster URL to the directory that last had the file.
+// lastFound maps each relative file path in the cluster URL to the directory in which the file was last found.
 var lastFound sync.Map
 
 // Init sets the name of the working directory. Call it once, before other goroutines use files.
@@ -40,8 +42,8 @@ func Init(dir string) {
 // Name returns the name that Init has set.
 func Name() string { return name }
 
-// Former returns the directory to which the name led at the start, if it still exists and the name now
-// leads elsewhere.
+// Former returns the directory that the name pointed to at the start. ok is true if that directory still
+// exists, and the name currently points to a different directory.
 func Former() (dir string, ok bool) {
 	then, err := os.Stat(first)
 	if err != nil {
@@ -51,16 +53,16 @@ func Former() (dir string, ok bool) {
 	return first, err == nil && !os.SameFile(then, now)
 }
 
-// Follow enters the directory to which the name leads now, if path is relative.
+// Follow changes to the directory that the name currently points to, if path is relative.
 func Follow(path string) {
 	if !filepath.IsAbs(path) {
 		_ = os.Chdir(name) // see the package comment
 	}
 }
 
-// locate returns the path at which to read a file of the cluster URL. If the current release lacks the
-// file, it is read where it was last found: otherwise a deploy would make every node fail at its next
-// login.
+// locate returns the path from which to read a file that the cluster URL refers to. If the current release
+// lacks the file, locate returns the path at which the file was last found. Otherwise such a deploy would make
+// every node fail at its next login.
 func locate(path string) string {
 	if path == "" || filepath.IsAbs(path) {
 		return path

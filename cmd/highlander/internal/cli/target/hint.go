@@ -35,8 +35,9 @@ func namingHint(dir string) string {
 	return hint
 }
 
-// passwordHint returns an addition to the error of a server, if the URL's password file may explain it. A node logs
-// that as a warning, but the other commands have no log.
+// passwordHint returns a hint to append to a server's error if the content of the URL's password file may
+// explain the error, and otherwise "". A node logs a warning about such a file, but the other commands have no
+// log.
 func passwordHint(clusterURL string, err error) string {
 	_, query, _ := strings.Cut(clusterURL, "?")
 	params, _ := url.ParseQuery(query) // it skips what it cannot parse

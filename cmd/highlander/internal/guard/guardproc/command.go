@@ -44,8 +44,8 @@ type Command struct {
 	Args []string // the arguments, the name of the command first
 	Env  []string // the whole environment, as key=value
 
-	// Dir is the working directory. If it is empty or cannot be entered at the start, the command runs
-	// in highlander's working directory, which is looked up by name, or in / if it has a User.
+	// Dir is the working directory. If it is empty or cannot be entered at the start, a command with a User
+	// runs in /. Any other command then runs in highlander's working directory, which is looked up by name.
 	Dir string
 
 	// User is the user as whom the command runs, and whose permissions apply to Path and Dir. If it is

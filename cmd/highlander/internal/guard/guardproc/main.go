@@ -78,8 +78,8 @@ func Environ(workDir string) []string {
 	return append(os.Environ(), "PWD="+workDir, "GOMAXPROCS=2", "GOGC=off", "GOMEMLIMIT=off")
 }
 
-// WorkDir returns, in a guard, the name of highlander's working directory. Unlike [os.Getwd], it also
-// returns a name that has led elsewhere since a deploy.
+// WorkDir returns, in a guard, the path of highlander's working directory. Unlike [os.Getwd], it returns the
+// same path even after a deploy has made that path point to another directory.
 func WorkDir() string { return os.Getenv("PWD") }
 
 // Self returns the path of this binary. On Linux it stays valid when the file is replaced.

@@ -102,17 +102,17 @@ func (l *launch) chooseDir(user *User) string {
 	case dir != "" && user.tryChdir(dir+"/") == nil: // the slash rules out an executable file
 		return dir
 	case l.order.Command.User != nil:
-		// Another user must not get the guard's directory, which may lie below one that is closed to
-		// that user.
+		// Do not start another user's command in the guard's directory, because that user may not be allowed to
+		// enter one of its parents.
 		return "/"
 	}
 	l.enterWorkDir()
 	return ""
 }
 
-// enterWorkDir moves the guard to where the name of highlander's working directory leads now. If it
-// leads nowhere, the guard stays: a link may be missing for a moment, or the directory may have been
-// renamed, or lie below a directory that the user may not enter.
+// enterWorkDir changes the guard's directory to the one that [WorkDir] currently points to. If that fails, the
+// guard keeps its directory: a symbolic link may be missing for a moment, the directory may have been renamed,
+// or the user may not be allowed to enter one of its parents.
 func (l *launch) enterWorkDir() {
 	l.setCurrentPath(WorkDir())
 	_ = syscall.Chdir(WorkDir())

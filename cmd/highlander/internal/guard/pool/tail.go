@@ -110,10 +110,11 @@ func (t *streamTail) endLine() {
 	t.line = t.line[:0]
 }
 
-// isBlockLine reports whether a line is indented, begins with "#" or is a Ruby frame, ignoring colour
-// codes at its start. It returns false for a blank line, which therefore ends a block. That keeps the cause of a
-// failure if a program indents its whole error output, and separates the cause from the stack trace
-// only by blank lines.
+// isBlockLine reports whether a line is indented, begins with "#" or is a Ruby frame, ignoring colour codes at
+// its start.
+//
+// Some programs indent their whole error output, and separate the cause of a failure from the stack trace only
+// by blank lines. To keep that cause, isBlockLine returns false for a blank line, which therefore ends a block.
 func isBlockLine(line []byte) bool {
 	for bytes.HasPrefix(line, []byte("\x1b[")) {
 		_, line, _ = bytes.Cut(line, []byte("m"))
