@@ -13,8 +13,9 @@ import (
 
 const (
 	// outageNodes is how many nodes, each with a child of its own, go through an outage. Their
-	// starts are spread over outageStagger, so that it hits them at different points between
-	// two renewals. That is the longest default renewal interval, which is etcd's.
+	// starts are spread over outageStagger, so that the outage hits them at different points
+	// between two renewals. outageStagger equals the longest default renewal interval, which is
+	// etcd's.
 	outageNodes   = 12
 	outageStagger = 5 * time.Second
 

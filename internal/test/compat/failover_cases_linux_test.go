@@ -14,22 +14,23 @@ type fault string
 const (
 	dies         fault = "dies"
 	fallsSilent  fault = "silent"
-	hangs        fault = "hangs"       // it wakes writable
+	hangs        fault = "hangs"       // it still accepts writes when it wakes
 	cannotCommit fault = "no-commit"   // it answers reads, and commits again when it wakes
 	neverHangs   fault = "never-hangs" // it stays writable, and keeps its connections
 	isSlow       fault = "slow"        // round trips take 300 ms until it wakes, and it stays the primary
-	stalls       fault = "stalls"      // it hangs for less than a lease covers, and stays the primary
+	stalls       fault = "stalls"      // it hangs too briefly to end a lease, and stays the primary
 	isFull       fault = "full"        // it accepts no more logins, hangs until it wakes, and stays the primary
 )
 
-// route is how new connections get to the successor.
+// route is how new connections reach the successor, which is the server that replaces the old primary. The
+// moment from which they reach it is called the move.
 type route string
 
 const (
 	nameMoves     route = "name"
-	proxySwitches route = "proxy"   // it sends them to the old primary until the move
-	proxyHolds    route = "holds"   // it never answers those that it accepts between second 1 and the move
-	proxyRefuses  route = "refuses" // it closes those instead
+	proxySwitches route = "proxy"   // a proxy sends them to the old primary until the move
+	proxyHolds    route = "holds"   // a proxy accepts them from second 1 to the move, but never answers
+	proxyRefuses  route = "refuses" // a proxy closes them from second 1 to the move
 	pgBouncer     route = "pgbouncer"
 )
 
@@ -44,12 +45,13 @@ type failOver struct {
 	isCrowd    bool
 	ridesOut   bool
 	lateNode   bool  // one more node starts after the move
-	stall      stall // only for the fault stalls
+	stall      stall // used only if fault == stalls
 
 	keepsChild bool // no child may be stopped
 }
 
-// fixedFailOvers run in CI. Release 0.8 fails most of the fail-overs, and 0.9 the stalls.
+// fixedFailOvers are the cases that run in CI. Release 0.8 fails most of the fail-overs, and release 0.9 fails
+// the stalls.
 var fixedFailOvers = []failOver{
 	{server: "postgres", fault: hangs, route: proxySwitches, move: 5, wake: 9, lateNode: true},
 	{server: "redis", ownClient: true, fault: cannotCommit, route: proxyRefuses, move: 7, wake: 14, lateNode: true},
@@ -122,8 +124,8 @@ func (f failOver) String() string {
 	return name
 }
 
-// hasPrimary reports whether the successor is a second server. The other kinds agree on each write, so their
-// old and new addresses lead to the same records.
+// hasPrimary reports whether this kind of server has a primary, so that the successor is a second server. The
+// other kinds replicate by consensus, so their old and new addresses lead to the same records.
 func (f failOver) hasPrimary() bool {
 	return slices.Contains([]string{"postgres", "mysql", "redis"}, f.server)
 }
@@ -132,9 +134,9 @@ func (f failOver) staysPrimary() bool {
 	return f.fault == isSlow || f.fault == isFull || f.fault == stalls
 }
 
-// needsFencing reports whether a node may go on with the old primary after the move: it never hangs, or wakes
-// before every node has timed out, or while new connections still lead to it. No release can rule out a second
-// child then.
+// needsFencing reports whether a node may keep using the old primary after the move. That can happen if the old
+// primary never hangs, if it wakes before every node has timed out, or if it wakes while new connections still
+// lead to it. In these cases, no release can rule out a second child.
 func (f failOver) needsFencing() bool {
 	if f.fault == neverHangs {
 		return true
@@ -164,7 +166,8 @@ func (f failOver) staysTogether() bool { return (f.timesOut() || f.fault == neve
 
 func (f failOver) leaseTime() time.Duration { return seconds(cmp.Or(f.ttl, 12)) }
 
-// duration leaves time for a node on the wrong server to be given up. A waking after second 20 never happens.
+// duration returns the length of the trial, which is long enough for the cluster to give up on a node that uses
+// the wrong server. If wake is above 20, the trial ends without waking the old primary.
 func (f failOver) duration() time.Duration {
 	if f.fault == neverHangs { // a holder probes about once a minute
 		return seconds(f.move + 90)

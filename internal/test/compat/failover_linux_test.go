@@ -30,11 +30,12 @@ var (
 )
 
 const (
-	// clearlyLater exceeds the differences between two runs of one release, whose nodes retry every few seconds.
+	// clearlyLater is the delay from which an outcome counts as later than another. Two runs of the same
+	// release differ by less, although their nodes retry only every few seconds.
 	clearlyLater = 5 * time.Second
 
-	// Whether a node times out just before or after a move is chance. So a comparison fails only if it goes the
-	// same way in each of these rounds.
+	// Whether a node times out just before or just after a move is a matter of chance. So a comparison fails
+	// only if the tested release does worse in this many rounds in a row.
 	comparisonRounds = 3
 )
 
@@ -43,7 +44,7 @@ func TestFailOvers(t *testing.T) {
 	runOn(t, []*release{releaseNamed(t, *failOverBase)}, func(t *testing.T, base *release) {
 		subject, cases := releaseNamed(t, *failOverSubject), selectFailOvers()
 		for _, r := range []*release{current, subject, base} {
-			r.buildProgram(t, "replicas") // the compiler would starve the first trials
+			r.buildProgram(t, "replicas") // build now, or the compiler would starve the first trials
 		}
 		sites := map[string]siteMaker{}
 		for _, f := range cases {
@@ -123,7 +124,7 @@ func compareFailOver(t *testing.T, f failOver, subject, base *release, newSite s
 	suite.Report(t, "", worse...)
 }
 
-// check returns what is wrong with an outcome, however a release does.
+// check returns the violations that an outcome shows by itself, without a comparison with a release.
 func (f failOver) check(o outcome) (violations []suite.Violation) {
 	if o.overlap > 0 && (!f.needsFencing() || f.staysTogether()) {
 		violations = append(violations, ruleOneChild.Violationf("children overlap for %v", o.overlap))
@@ -143,7 +144,8 @@ func (f failOver) check(o outcome) (violations []suite.Violation) {
 	return violations
 }
 
-// compare returns where an outcome is worse than the outcome of a release.
+// compare returns a violation for each respect in which o is worse than released, the outcome of the base
+// release.
 func (f failOver) compare(o, released outcome) (violations []suite.Violation) {
 	if o.overlap > 0 && (released.overlap == 0 || o.overlap > released.overlap+f.leaseTime()) {
 		violations = append(violations, ruleNoLessSafe.Violationf("children overlap for %v instead of %v", o.overlap, released.overlap))
@@ -159,13 +161,15 @@ func (f failOver) compare(o, released outcome) (violations []suite.Violation) {
 		return violations
 	}
 
-	// Work that goes on at a former primary is no yardstick.
+	// Do not compare the gaps if the base release kept working on the former primary, which shortens its gap.
 	if released.overlap > 0 || len(released.strays) > len(o.strays) {
 		return violations
 	}
 	allowed := clearlyLater
 	if f.hasPrimary() && (f.fault == hangs || f.fault == cannotCommit) {
-		// A standby whose old connection wakes first misses its peers a third of a TTL later. The roll call waits for it.
+		// If a standby's old connection wakes first, the standby stays on the former primary until it notices,
+		// a third of a TTL later, that its peers are missing. The roll call on the successor waits for that
+		// standby.
 		allowed += f.leaseTime() / 3
 	}
 	if f.isCrowd { // resting nodes may be late, and a roll call waits up to a TTL for them
@@ -174,7 +178,8 @@ func (f failOver) compare(o, released outcome) (violations []suite.Violation) {
 	if f.needsFencing() && f.blocksLogins() && f.wake < f.move { // until the move, only the old primary can be used
 		allowed += seconds(f.move - f.wake)
 	}
-	// A node keeps its place at a pooler for as long as a stall could be survived, and then it is too late to move.
+	// A node keeps its connection to a pooler for as long as it could still survive a stall. After that, it is
+	// too late to reach the successor without stopping the child.
 	mayStop := f.route == pgBouncer && f.fault == fallsSilent
 	if o.gap > released.gap+allowed || o.stops > released.stops && !mayStop {
 		violations = append(violations, ruleNoLater.Violationf("%d stops for %v instead of %d for %v", o.stops, o.gap, released.stops, released.gap))

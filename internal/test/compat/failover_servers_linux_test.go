@@ -12,12 +12,13 @@ import (
 	"highlander/internal/test/servers"
 )
 
-// site is the place of one cluster on an old primary and its successor.
+// site describes where one cluster stores its records: on an old primary, and on that primary's successor.
 type site struct {
 	oldAddr, newAddr string
 	urlAt            func(addr string) string
 
-	// These affect only this cluster on the old primary. They are nil for servers without a primary.
+	// These functions cause faults on the old primary that affect only this cluster. They are nil for servers
+	// without a primary.
 	stopCommits    func(until time.Time) (resume func())
 	fill           func()
 	rotatePassword func()
@@ -57,7 +58,7 @@ func writeCertificate(t *testing.T, dir string) (cert, key string) {
 	return cert, key
 }
 
-// offerTLS has a running server accept connections with TLS, too.
+// offerTLS reconfigures a running server so that it also accepts TLS connections.
 func offerTLS(t *testing.T, server *servers.Postgres) {
 	cert, key := writeCertificate(t, server.File("data"))
 	administer(t, "chown", "--reference", server.File("data"), cert, key)
@@ -117,7 +118,8 @@ func startMySQLSites(t *testing.T) siteMaker {
 			oldAddr: old.Addr, newAddr: successor.Addr,
 			urlAt: func(addr string) string { return "mysql://" + user + ":secret@" + addr + "/app?table=" + name + params },
 			stopCommits: func(until time.Time) func() {
-				// The server ends a long sleep when its client has gone, and would then commit.
+				// Sleep in short steps: the server aborts a long sleep when its client disconnects, and would
+				// then commit.
 				const trigger = "create trigger %[1]s_%[2]s before %[2]s on %[1]s for each row while unix_timestamp(sysdate(3)) < %[3]d / 1000 do do sleep(0.1); end while//\n"
 				exec("delimiter //\n" + fmt.Sprintf(trigger, name, "insert", until.UnixMilli()) + fmt.Sprintf(trigger, name, "update", until.UnixMilli()))
 				return func() {}

@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// condition makes a new connection slower than an existing connection, or impossible.
+// condition is a circumstance of a stall that makes new connections slow or impossible, and so favours an
+// existing connection.
 type condition string
 
 const (
@@ -27,7 +28,7 @@ const (
 // stall is a hang that is too short to justify stopping a child.
 type stall struct {
 	length    time.Duration
-	phase     time.Duration // shifts it against the renewals
+	phase     time.Duration // delays the start of the stall, relative to the renewals
 	condition condition
 	delay     time.Duration
 }
@@ -89,8 +90,8 @@ func (tr *trial) startStallFront() (addr string) {
 	return front.Addr()
 }
 
-// fillPooler returns when other clients hold all free places of a PgBouncer, and wait for each place that a node
-// might give up.
+// fillPooler starts other clients that occupy all free connections in the pool of a PgBouncer. It returns when
+// enough further clients are queued to take every connection that a node might give up.
 func fillPooler(t *testing.T, url string, poolSize int) {
 	current.startBinary(t, current.buildProgram(t, "replicas"), "-url", url, "-occupy", fmt.Sprint(2*poolSize))
 	eventually(t, "clients queue at PgBouncer", func() error {
@@ -118,7 +119,7 @@ func startFullSupavisor(t *testing.T) (addr string) {
 			}
 			go func() {
 				defer func() { _ = client.Close() }()
-				var size uint32 // of the startup message, which must be read to avoid a reset
+				var size uint32 // the length of the startup message; closing with unread data would reset the connection
 				if binary.Read(client, binary.BigEndian, &size) == nil {
 					_, _ = io.CopyN(io.Discard, client, int64(size)-4)
 					_, _ = client.Write(refusal)

@@ -17,8 +17,9 @@ import (
 	"highlander/internal/test/servers"
 )
 
-// trial is one release's cluster in one fail-over. Its nodes connect through a front, which routes new
-// connections. The front reaches the old primary through a link, which has most of the faults.
+// trial runs a cluster of one release through one fail-over. The nodes connect to the front, which routes new
+// connections to the old primary or to its successor. The link is a proxy between the front and the old
+// primary, and simulates most of the faults.
 type trial struct {
 	failOver
 	t       *testing.T
@@ -26,7 +27,7 @@ type trial struct {
 	site    site
 	link    *netproxy.Proxy
 	front   interface{ Accepted() int }
-	prepare func() // if set, it runs before the fault, when the cluster works
+	prepare func() // if set, it runs after the cluster has started and before the fault
 	script  []step
 	nodes   []*process
 }
@@ -105,7 +106,7 @@ func (tr *trial) planFault() {
 	}
 }
 
-// startFront returns the address for the nodes, and plans the move.
+// startFront starts the front, adds the move to the script, and returns the address that the nodes connect to.
 func (tr *trial) startFront() (addr string) {
 	if tr.fault == stalls {
 		return tr.startStallFront()
@@ -149,17 +150,18 @@ func (tr *trial) startProxy() (addr string, move func()) {
 	return proxy.Addr(), func() { proxy.Redirect(tr.site.newAddr) }
 }
 
-// startPooler starts a PgBouncer with a place for each node, as the manual advises. All places are connected,
-// as they are after a busy moment.
+// startPooler starts a PgBouncer whose pool has one server connection for each node, as the manual advises. All
+// these connections are open, as they are after a busy moment.
 func (tr *trial) startPooler() (addr string, move func()) {
 	size, name := len(tr.nodeNames()), startLink(tr.t, tr.link.Addr())
 	pooler := tr.startPgBouncer(name.Addr(), fmt.Sprint("default_pool_size = ", size), fmt.Sprint("min_pool_size = ", size), "server_connect_timeout = 2")
-	if tr.fault == fallsSilent { // its dials fail
+	if tr.fault == fallsSilent { // PgBouncer cannot open new connections either
 		tr.at(0, func() { name.Redirect(servers.FreeAddr()) })
 	}
 	return tr.startFrontProxy(pooler.Addr).Addr(), func() {
-		// When a name moves, PgBouncer retires each connection after its transaction. A reload does that too, but
-		// also allows one connection beyond the pool's size, which would hide a pool that is full of silent ones.
+		// When a host name moves, PgBouncer closes each server connection after its transaction. A reload
+		// simulates that, but also allows one connection beyond the pool's size. So skip the reload if the old
+		// primary is silent: the extra connection would hide that the pool is full of silent connections.
 		if name.Redirect(tr.site.newAddr); tr.fault == fallsSilent {
 			return
 		}
@@ -173,8 +175,8 @@ func (tr *trial) startPgBouncer(upstream string, settings ...string) *servers.Pg
 	pooler := startServer(tr.t, func(settings ...string) (*servers.PgBouncer, error) {
 		return servers.StartPgBouncer(&servers.Postgres{Addr: upstream}, settings...)
 	}, settings...)
-	// PgBouncer 1.18 crashes if the server answers a cancel request that pgx has given up. Restart it, as a
-	// service manager would.
+	// PgBouncer 1.18 crashes if the server answers a cancel request that pgx has abandoned. Restart PgBouncer
+	// after such a crash, as a service manager would.
 	wake := max(tr.wake, int(math.Ceil(tr.stall.length.Seconds())))
 	tr.at(wake+1, func() {
 		if log := pooler.LogTail(200); strings.Contains(log, "bad client state") {
@@ -185,7 +187,7 @@ func (tr *trial) startPgBouncer(upstream string, settings ...string) *servers.Pg
 	return pooler
 }
 
-// startCluster returns when the child runs, and each node has renewed its session.
+// startCluster starts the nodes, and waits until the child runs and each node has renewed its session.
 func (tr *trial) startCluster(url string, names []string) {
 	tr.startNodes(url, names...)
 	tr.nodes[0].awaitReports(tr.t, "event start", 1)
@@ -211,7 +213,7 @@ func (tr *trial) observe(addr string, args ...string) *process {
 	return observer
 }
 
-// play runs the script, and returns when the fault began.
+// play runs the script, and returns the time at which the fault began.
 func (tr *trial) play() (began time.Time) {
 	slices.SortStableFunc(tr.script, func(a, b step) int { return cmp.Compare(a.second, b.second) })
 	began = time.Now()
@@ -269,7 +271,7 @@ type outcome struct {
 	children     int           // how many run in the end
 	logins       int           // the connections that the front has accepted, including cancel requests
 	back         time.Duration // the end of the last gap
-	arrival      time.Duration // the latest of the nodes' first renewals on the primary
+	arrival      time.Duration // when the last node first renewed on the primary
 	strays       []string      // the nodes that do not renew on the primary in the end
 }
 

@@ -18,10 +18,10 @@ import (
 
 var testsOf = flag.String("tests-of", published[len(published)-1].name, "the release whose tests run on this checkout")
 
-// correction is a test of a release that expects what a later release has corrected.
+// correction names a test of an old release that expects behaviour which a later release has corrected.
 type correction struct {
 	test         string // the directory and the name, such as "store/TestName"
-	announcement string // a phrase of the changelog
+	announcement string // a phrase with which the changelog announces the change
 }
 
 var corrections = map[*release][]correction{
@@ -39,14 +39,15 @@ var corrections = map[*release][]correction{
 }
 
 // omittedFiles are the test files of a release that test an internal mechanism, and need not compile on this
-// checkout. A correction would not do, because it only keeps a test from running. No other file of the release may
-// use the declarations of an omitted file.
+// checkout. Listing their tests in corrections is not enough, because a skipped test is still compiled. No
+// other file of the release may use the declarations of an omitted file.
 var omittedFiles = map[*release][]string{
-	v09: {"store/stall_test.go"}, // hooks.Stall
+	v09: {"store/stall_test.go"}, // it uses hooks.Stall
 }
 
-// The API check compares only declarations, and a change of behaviour usually changes its tests too. So the
-// examples and external tests of a release stand in for the programs that were written against it.
+// The API check compares only declarations, and the current tests miss a change of behaviour, because they are
+// usually changed along with it. So this test runs the examples and external tests of a release on this
+// checkout. They stand in for the programs that were written against that release.
 func TestTestsOfTheLastReleasePass(t *testing.T) {
 	suite.NeedSoak(t)
 	i := slices.IndexFunc(published, func(r *release) bool { return r.name == *testsOf })
@@ -92,8 +93,8 @@ func correctedTests(t *testing.T, old *release) map[string]bool {
 	return tests
 }
 
-// externalTests returns the absolute paths of the external test files of the root module's public packages, by
-// relative directory.
+// externalTests returns the external test files (package x_test) of the root module's public packages. It maps
+// the relative directory of each package to the absolute paths of the files.
 func externalTests(t *testing.T, workspace string) map[string][]string {
 	t.Helper()
 	root, err := filepath.Abs(workspace)

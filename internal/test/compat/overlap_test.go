@@ -9,8 +9,8 @@ import (
 	"highlander/internal/test/suite"
 )
 
-// overlap is a job on three hosts with shared ports, whose new processes have started beside the old processes, with
-// the same state folders.
+// overlap is an overlapping deploy of a job on three hosts with shared ports. On each host, a new process has
+// started beside the old process, and both use the same state folder.
 type overlap struct {
 	t         *testing.T
 	urls      clusterURLs
@@ -20,7 +20,7 @@ type overlap struct {
 func startOverlap(t *testing.T, old *release) *overlap {
 	o := &overlap{t: t}
 	_, o.urls = quorumURLs(t)
-	current.binary(t) // the build must not starve the nodes
+	current.binary(t) // build now, or the compiler would starve the nodes
 	o.old = o.startAll(old, "old")
 	o.awaitHolder("old")
 	o.next = o.startAll(current, "next")
@@ -62,8 +62,8 @@ func (o *overlap) stopAll(nodes []*process, signal syscall.Signal) {
 	}
 }
 
-// The old processes stop or are killed. The new ones are killed at once after their last save, and the hosts return
-// with the old release.
+// First the old processes are stopped or killed. The new processes are killed immediately after their last
+// save. Then all hosts restart with the old release.
 func TestOverlappingDeployLosesNothing(t *testing.T) {
 	for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 		t.Run(signal.String(), func(t *testing.T) {
@@ -85,7 +85,7 @@ func TestPowerFailureDuringAnOverlappingDeployLosesNothing(t *testing.T) {
 	o := startOverlap(t, current)
 	o.change()
 	for _, p := range o.next {
-		p.freeze(t) // so that none takes over
+		p.freeze(t) // so that no new process takes over while the old ones are killed
 	}
 	o.stopAll(append(o.old, o.next...), syscall.SIGKILL)
 	o.checkRestart(current)

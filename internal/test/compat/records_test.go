@@ -156,7 +156,7 @@ func TestHintOfFailingNotifyStays(t *testing.T) {
 	}
 }
 
-// With real processes, this hint needs a mount.
+// The hint is tested in memory, because a real process publishes it only in a setup that needs a mount.
 func TestHintOfAStaleCrontabStays(t *testing.T) {
 	const hintOf09 = "crontab=&digest=bc462b&jobs=2&stale=true"
 	if got := (jobset.Copy{Jobs: 2, Digest: "bc462b", Stale: true}).Hint(); got != hintOf09 {

@@ -17,8 +17,8 @@ import (
 	"highlander/internal/test/servers"
 )
 
-// A mixed cluster also works with signatures that differ, so no other test would notice them. But each write would
-// cost every node of the other release a read.
+// If two releases signed their messages differently, a mixed cluster would still work, so no other test would
+// notice. But after each write, every node of the other release would need an extra read.
 func TestRedisMessagesKeepTheirSignature(t *testing.T) {
 	forEachDirection(t, v08, func(t *testing.T, from, to *release) {
 		servers.Need(t, "redis-cli")

@@ -13,8 +13,8 @@ import (
 	"highlander/internal/test/servers"
 )
 
-// A node counts an outage against itself only if it reads that another session was steady. Here the only other
-// session is of the other release.
+// A node blames itself for an outage only if it reads that another session stayed steady meanwhile. In this
+// test, the only other session belongs to a node of the other release.
 func TestOtherReleaseWitnessesASickHost(t *testing.T) {
 	forEachDirection(t, v09, func(t *testing.T, from, to *release) {
 		servers.Need(t, "redis-cli")
@@ -65,8 +65,8 @@ func checkIsSteady(url, name string) error {
 	return fmt.Errorf("the records are %s", values)
 }
 
-// heirGoesLastWithin reports whether the record of the id on Redis ranks its heir last before the time has passed.
-// No command shows that.
+// heirGoesLastWithin polls the id's record on Redis, and reports whether the record ranks the heir last within
+// the time limit. It reads the record directly, because no command shows the rank.
 func heirGoesLastWithin(t *testing.T, url string, limit time.Duration) bool {
 	t.Helper()
 	for deadline := time.Now().Add(limit); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {

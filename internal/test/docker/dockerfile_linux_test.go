@@ -28,8 +28,8 @@ name=$(grep -o 'docker.io/library/golang:[^ ]*' ` + manual.Root(h.t) + `/Dockerf
 tar -C golang -c . | docker import --change 'ENV PATH=/go/bin:/bin GOPROXY=file:///proxy GOCACHE=/cache GOPATH=/gopath' - "$name"`)
 }
 
-// collectToolchain copies this machine's Go into $golang, with a module proxy that serves the workspace's
-// dependencies. It adds the command's compiled packages from the build cache, which only saves time.
+// collectToolchain is a script that copies this machine's Go into $golang, with a module proxy that serves the
+// workspace's dependencies. To save time, it also copies the command's compiled packages from the build cache.
 const collectToolchain = `export CGO_ENABLED=0 GOFLAGS=-trimpath
 mkdir -p "$golang/proxy" "$golang/cache"
 cp -RL "$(go env GOROOT)" "$golang/go"
@@ -60,7 +60,8 @@ func TestDockerfileBuildsWithoutBuildKit(t *testing.T) {
 func TestDockerfileCrossCompilesWithBuildKit(t *testing.T) {
 	h := startHosts(t, 1)[0]
 
-	// To save a second compilation, this stand-in's go writes only the target's architecture.
+	// To avoid a second compilation, replace the go command with a script that only writes the target's
+	// architecture.
 	h.write("golang/go/bin/go", "#!/bin/sh\necho \"$GOARCH\" >/highlander\n")
 	h.run("chmod +x golang/go/bin/go")
 	importBaseImage(h)

@@ -34,7 +34,8 @@ func (p *project) observe(name string, event func()) gaps {
 	return g
 }
 
-// checkRollingDeploy deploys while a long job runs. It passes the hosts to deploy, starting with the job's host.
+// checkRollingDeploy deploys while a long job runs. It calls deploy with all hosts, and puts the job's host
+// first.
 func (p *project) checkRollingDeploy(deploy func(hosts []host)) {
 	g := p.observe("a rolling deploy", func() {
 		from := len(p.ledger())
@@ -51,8 +52,9 @@ func (p *project) checkRollingDeploy(deploy func(hosts []host)) {
 	}
 }
 
-// checkRecordsSurviveRestart pauses a job and lets a tick run, and then cuts the power of all hosts.
-// If the records are lost, the paused job resumes, and the tick is repeated unless the next is due.
+// checkRecordsSurviveRestart pauses a job, lets a tick of another job run, and then cuts the power of all
+// hosts. If the records were lost, the paused job would resume, and the tick would run again unless the next
+// tick were already due.
 func (p *project) checkRecordsSurviveRestart() {
 	const pausedJob = "shop/paused"
 	var from int
@@ -63,7 +65,7 @@ func (p *project) checkRecordsSurviveRestart() {
 		from = len(p.ledger())
 		control(p.t, "boot", p.hosts...)
 
-		for range 5 { // the other jobs may start after the first
+		for range 5 { // wait several ticks, because the other jobs may start later than fastJob
 			p.next(fastJob)
 		}
 	})
@@ -101,8 +103,9 @@ func (p *project) checkNetsplits() {
 	}
 }
 
-// checkLedgerSeesDoubleWork starts the services once more in clusters of their own, so that they run
-// beside the project's. It must be the last check, because the ledger keeps the violations.
+// checkLedgerSeesDoubleWork checks that the ledger detects work that runs twice. It starts a second copy of
+// each service in a separate cluster, so that both copies run at once. It must be the last check, because the
+// violations stay in the ledger.
 func (p *project) checkLedgerSeesDoubleWork() {
 	run := "docker run --detach --env HIGHLANDER_CLUSTER=gossip:// --volume " + p.ledgerFile +
 		`:/ledger --volume "$PWD/cron:/etc/shop" registry.example/app:1`

@@ -15,8 +15,8 @@ import (
 	"highlander/internal/test/suite"
 )
 
-// The tests of the guide mostly wait, so they run in parallel. The Dockerfile's tests, which would starve
-// them, run before.
+// The tests of the guide mostly wait, so they run in parallel. The Dockerfile's tests run before them, because
+// their builds would starve the guide's tests of CPU time.
 func TestMain(m *testing.M) {
 	suite.Parallel(3)
 	os.Exit(m.Run())
@@ -121,8 +121,9 @@ func awaitManagers(t *testing.T, managers []host) {
 	}
 }
 
-// startFirst edits the stack for overlapping deploys. Only a global service starts each new task on its
-// predecessor's machine, and only a new service can have another mode. The health check prolongs the
+// startFirst is a script that edits the stack for overlapping deploys. It makes the services global, because
+// only a global service starts each new task on its predecessor's machine. Swarm cannot change the mode of an
+// existing service, so the stack must be removed first. The script also adds a health check, which prolongs the
 // overlap, because an old task runs until its successor is healthy.
 const startFirst = `sed -i -e 's/replicas: 3/mode: global/' -e 's/max_replicas_per_node: 1, //' \
 	-e 's/order: stop-first, delay: 10s/order: start-first, parallelism: 0/' \
@@ -151,7 +152,8 @@ func embeddedEnv(t *testing.T) string {
 	return strings.Replace(manual.Block(t, "guides/docker.md", "HIGHLANDER_CLUSTER=gossip"), "your-key", base64.StdEncoding.EncodeToString(key), 1)
 }
 
-// startPostgres runs a PostgreSQL at db.internal, with the role and the database of the manual. It ends with the hosts.
+// startPostgres runs a PostgreSQL server at db.internal, with the role and the database from the manual. The
+// server stops when the hosts are removed.
 func startPostgres(t *testing.T, dir string) {
 	servers.Need(t, "postgres")
 	program, err := exec.LookPath("postgres")

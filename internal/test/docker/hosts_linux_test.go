@@ -28,8 +28,8 @@ type host struct {
 	dir, name string
 }
 
-// startHosts starts the hosts h1, h2 and so on. The script removes them when its input ends: at the
-// end of the test, or when this process dies.
+// startHosts starts the hosts h1, h2 and so on with hosts.sh. That script removes the hosts when its standard
+// input is closed, which happens at the end of the test, or when this process dies.
 func startHosts(t *testing.T, count int) []host {
 	suite.NeedSoak(t)
 	if out, err := exec.Command("./hosts.sh", "check").CombinedOutput(); err != nil {
@@ -96,7 +96,7 @@ func (h host) try(script string) (string, error) {
 	return execute("./hosts.sh", "run", h.dir, h.name, "sh", "-ec", "cd\n"+script)
 }
 
-// run is try for a script that must succeed.
+// run is like try, but fails the test if the script fails.
 func (h host) run(script string) string {
 	h.t.Helper()
 	out, err := h.try(script)

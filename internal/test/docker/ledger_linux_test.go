@@ -10,7 +10,8 @@ import (
 	"highlander/internal/test/suite"
 )
 
-// The kinds of entry that testdata/app writes ten times a second, and once a second.
+// The kinds of ledger entry that testdata/app writes regularly: worker ten times a second, and fastJob once a
+// second.
 const (
 	worker  = "worker"
 	fastJob = "shop/fast"
@@ -54,7 +55,7 @@ func (l ledger) of(kind string) ledger {
 	return slices.DeleteFunc(slices.Clone(l), func(e entry) bool { return e.kind != kind })
 }
 
-// secondChildren reports each write of a worker after another worker has begun.
+// secondChildren returns a violation for each entry that a worker wrote after a newer worker had started.
 func (l ledger) secondChildren() (violations []suite.Violation) {
 	begun := map[string]bool{}
 	var newest entry
@@ -69,7 +70,7 @@ func (l ledger) secondChildren() (violations []suite.Violation) {
 	return violations
 }
 
-// repeatedTicks reports each further run of a tick.
+// repeatedTicks returns a violation for each run of a tick that had already run.
 func (l ledger) repeatedTicks() (violations []suite.Violation) {
 	firstRuns := map[[2]string]entry{}
 	for _, e := range l {

@@ -11,7 +11,7 @@ import (
 	"highlander/internal/test/manual"
 )
 
-// services are the services of deploy/compose, each with a kind of entry that its work records.
+// services are the services of deploy/compose, each with a kind of ledger entry that the service writes.
 var services = []struct{ name, kind string }{{"worker", worker}, {"cron", fastJob}}
 
 // project is deploy/compose on several hosts.
@@ -82,7 +82,7 @@ func highlander(args string) string {
 
 // nodes returns the nodes that status lists on a host.
 func (h host) nodes() ([]string, error) {
-	out, runErr := h.try(highlander("status --json")) // it also fails for problems of the work
+	out, runErr := h.try(highlander("status --json")) // status also exits with an error if the work has a problem
 	var status struct{ Members []struct{ Node string } }
 	if err := json.Unmarshal([]byte(out), &status); err != nil {
 		return nil, fmt.Errorf("status on %s: %w (%w)", h.name, err, runErr)
@@ -95,8 +95,8 @@ func (h host) nodes() ([]string, error) {
 	return nodes, nil
 }
 
-// awaitNodes waits until status lists a node for each service of the given hosts, apart from the old nodes.
-// It returns all listed nodes.
+// awaitNodes waits until status lists one node for each service on each of the given hosts. Nodes in old do not
+// count. It returns all listed nodes.
 func (p *project) awaitNodes(old []string, hosts ...host) (nodes []string) {
 	p.t.Helper()
 	for _, h := range hosts {

@@ -46,13 +46,14 @@ func (l Link) forFrame(frame []byte) Link {
 	return l
 }
 
-// filters reports whether the link drops a frame for its length or its protocol.
+// filters reports whether the link drops a frame because of the frame's length or protocol.
 func (l Link) filters(frame []byte) bool {
 	_, isTCP := parseSegment(frame)
 	return (l.NoTCP && isTCP) || (l.MTU > 0 && len(frame)-headerLen > l.MTU)
 }
 
-// with returns the worst of two links that apply to all ports and filter nothing.
+// with combines two links, and takes the worse value of each fault. It ignores LaterPorts, MTU and NoTCP, so
+// neither link may set them.
 func (l Link) with(m Link) Link {
 	return Link{Cut: l.Cut || m.Cut, Refuse: l.Refuse || m.Refuse, Loss: max(l.Loss, m.Loss), Delay: max(l.Delay, m.Delay), Jitter: max(l.Jitter, m.Jitter)}
 }

@@ -72,7 +72,8 @@ func (c sickCourse) children(in Span) []*life {
 // hasFinished reports whether the child did all its work.
 func (l *life) hasFinished() bool { return l.stop != 0 && l.term == 0 }
 
-// tickSlack is how late a run may end. Ticks that leave less time before the end of the sickness do not count.
+// tickSlack is how late a run may end. A tick does not count if its run, with this slack, would not end before
+// the sickness does.
 const tickSlack = 2 * time.Second
 
 // ticks returns how many ticks were due in a span, and how many of their runs finished.
@@ -125,7 +126,7 @@ func (c sickCourse) route(in Span) (hosts []string) {
 	return slices.Compact(hosts)
 }
 
-// namesSickHost reports whether a text has the name of the sick host as a word.
+// namesSickHost reports whether a text contains the name of the sick host as a whole word.
 func (c sickCourse) namesSickHost(text string) bool {
 	return regexp.MustCompile(`\b` + c.sick + `\b`).MatchString(text)
 }
@@ -169,7 +170,7 @@ func (c sickCourse) safetyViolations() (violations []suite.Violation) {
 	return append(violations, checkStarts(starts)...)
 }
 
-// target returns how a course falls short of one aim.
+// target checks one expectation of a sickCase, and returns the ways in which the course violates it.
 type target func(sickCourse) []suite.Violation
 
 // soundHostsWork demands that after the grace period, the work runs as if the sick host were dead.
@@ -206,8 +207,8 @@ func pausesAreShort(c sickCourse) []suite.Violation {
 	return nil
 }
 
-// statusNamesHost demands that status answers after the grace period. One answer must name the sick host, which
-// may look sound between two faults.
+// statusNamesHost demands that status always answers after the grace period, and that at least one answer names
+// the sick host. One is enough, because the host may look sound between two faults.
 func statusNamesHost(c sickCourse) (violations []suite.Violation) {
 	samples := slices.DeleteFunc(slices.Clone(c.statuses), func(s statusSample) bool { return !c.afterGrace().has(s.at) })
 	if i := slices.IndexFunc(samples, func(s statusSample) bool { return s.err != nil }); i >= 0 {
@@ -219,7 +220,8 @@ func statusNamesHost(c sickCourse) (violations []suite.Violation) {
 	return violations
 }
 
-// oneMessageNamesHost counts only the messages about problems, not those about their end.
+// oneMessageNamesHost demands exactly one message about a problem, which must name the sick host. Recovery
+// messages do not count.
 func oneMessageNamesHost(c sickCourse) []suite.Violation {
 	problems := slices.DeleteFunc(slices.Clone(c.messages), func(m message) bool { return m.state != "problem" })
 	if len(problems) != 1 || !c.namesSickHost(problems[0].text) {

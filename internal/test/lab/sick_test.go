@@ -24,20 +24,21 @@ type sickCase struct {
 	name   string // begins with "server/" or "quorum/"
 	hosts  int
 	work   workload
-	holder string // when the sickness begins
+	holder string // the host that runs the work when the sickness begins
 	sick   string
 	fault  sickness
 	rhythm rhythm
 	want   []target
 }
 
-// workload is a crontab with one job, or a worker if it has no period.
+// workload describes the work of a cluster: a crontab with one job, or a worker if period is zero.
 type workload struct {
 	period, lasts time.Duration
 	holderFlags   []string
 }
 
-// rhythm says that a fault is present for the first part of each period. With the zero rhythm, it is constant.
+// rhythm says when a fault is present: for the time bad at the start of each period. The zero rhythm means that
+// the fault is always present.
 type rhythm struct{ bad, period time.Duration }
 
 // sickness begins a fault of a host, and returns the function that ends it.
@@ -105,7 +106,8 @@ func sickCases() []sickCase {
 // grace is the time that the cluster has to adapt to the sickness.
 func (c sickCase) grace() time.Duration { return max(time.Minute, 2*c.rhythm.period) }
 
-// The other tests heal each fault before they demand progress. Here the sound hosts must work beside it.
+// The other tests heal each fault before they demand progress. In this test, the sound hosts must do the work
+// while the fault lasts.
 func TestSickHost(t *testing.T) {
 	if *sickForFlag == 0 {
 		t.Skip("this test runs with -sick-for, as in make soak-sick")
@@ -133,7 +135,7 @@ type sickLab struct {
 	t *testing.T
 }
 
-// startSickLab returns when all nodes have joined, and the case's holder has the work.
+// startSickLab starts the lab, and waits until all nodes have joined and the case's holder runs the work.
 func startSickLab(t *testing.T, c sickCase) sickLab {
 	const defaultTTL, defaultShutdown = 12 * time.Second, 5 * time.Second
 	cfg := Config{Nodes: c.hosts, Shutdown: defaultShutdown, Seed: *seedFlag}
@@ -157,13 +159,13 @@ func startSickLab(t *testing.T, c sickCase) sickLab {
 		poll(t, n.Name+" to start", func() bool { return n.listeners() > 0 || l.holderHasLease() })
 	}
 	poll(t, "all nodes in the status", func() bool {
-		status, _ := l.status(within(t)) // it has no members after an error
+		status, _ := l.status(within(t)) // after an error, status lists no members
 		return len(status.Members) == c.hosts
 	})
-	if cfg.Quorum > 0 { // on a server, the first node has the work
+	if cfg.Quorum > 0 { // on a server, the first node already holds the lease
 		l.moveWorkToHolder()
 	}
-	time.Sleep(defaultTTL / 2) // only a node that was steady before an outage shows that the server has worked
+	time.Sleep(defaultTTL / 2) // let the nodes become steady: only then can they witness that the server works
 	return l
 }
 
@@ -174,7 +176,7 @@ func (l sickLab) node(name string) *Node {
 	return nodes[slices.IndexFunc(nodes, func(n *Node) bool { return n.Name == name })]
 }
 
-// operator returns a sound host, on which commands run.
+// operator returns the sound host on which the test runs commands such as status.
 func (l sickLab) operator() *Node {
 	sound := without(l.Nodes, l.node(l.sick))
 	return sound[len(sound)-1]
@@ -198,7 +200,7 @@ func (l sickLab) args(n *Node) []string {
 	return slices.Concat([]string{"cron", "--file", crontab}, flags)
 }
 
-// moveWorkToHolder returns when a child has started on the case's holder.
+// moveWorkToHolder moves the work to the case's holder if necessary, and waits until a child has started there.
 func (l sickLab) moveWorkToHolder() {
 	var last Line
 	hasStarted := func() bool {
@@ -217,7 +219,8 @@ func (l sickLab) moveWorkToHolder() {
 
 // observe makes the host sick for a time, and then stops the lab.
 func (l sickLab) observe(length time.Duration) sickCourse {
-	// The interval has no common divisor with a rhythm, so the samples meet each of its phases.
+	// This interval shares no divisor with the period of any rhythm, so the samples fall into all phases of a
+	// rhythm.
 	const statusEvery = 13 * time.Second
 	course := sickCourse{sickCase: l.sickCase, began: time.Now(), span: Span{now(), now() + length}}
 	ctx, cancel := context.WithTimeout(l.t.Context(), length)

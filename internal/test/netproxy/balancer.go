@@ -10,8 +10,8 @@ import (
 	"highlander/store"
 )
 
-// TestHungMember tests that a node reads the records before "highlander status" would give up, although a
-// balancer has sent its first connection to a member that hangs.
+// TestHungMember simulates a load balancer that sends a node's first connection to a server that hangs. The
+// node must still read the records before "highlander status" would time out.
 func TestHungMember(t *testing.T, upstream string, open func(addr string) (*store.Cluster, error)) {
 	t.Helper()
 	p, err := New(upstream)

@@ -9,8 +9,8 @@ import (
 // SetRoundTrip delays what is sent from now on by half of d in each direction. A dial is not delayed.
 func (p *Proxy) SetRoundTrip(d time.Duration) { p.roundTrip.Store(int64(d)) }
 
-// SetLoginTime delays the start of each new connection by d. As on a server that hangs, d does not pass in a stall
-// that has already begun.
+// SetLoginTime delays the start of each new connection by d. For a connection that is made during a stall, the
+// delay begins when the stall ends, as on a server that hangs.
 func (p *Proxy) SetLoginTime(d time.Duration) { p.loginTime.Store(int64(d)) }
 
 func (p *Proxy) delayLogin() {

@@ -242,8 +242,9 @@ func (n namespace) killAndRecover(holder Run, container string) Run {
 		return next
 	}
 
-	// No lease expires this soon. The log may lack the proof, because the guard can report the death in the moment
-	// before the kernel kills the rest of the container.
+	// No lease expires this soon, so the quick take-over shows that the death was known. Do not search the log
+	// for the proof of death. It may be missing, because the guard can report the death itself, just before the
+	// kernel kills the rest of the container.
 	if next.From.Sub(killed) < promptRestart {
 		return next
 	}

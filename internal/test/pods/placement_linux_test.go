@@ -10,8 +10,8 @@ import (
 	"highlander/internal/test/suite"
 )
 
-// TestEmbeddedPlacement gives the example "embedded" to the real scheduler and controllers. Its machines
-// are Node objects without kubelets, so no container runs, and the test reports the pods' states.
+// TestEmbeddedPlacement runs the example "embedded" against the real scheduler and controllers. The machines
+// are Node objects without kubelets, so no container runs, and the test itself sets the status of each pod.
 func TestEmbeddedPlacement(t *testing.T) {
 	suite.NeedSoak(t)
 	n := startCluster(t).newNamespace(t, "embedded")
@@ -39,7 +39,8 @@ func TestEmbeddedPlacement(t *testing.T) {
 		t.Errorf("the rollout of %q left %q", old, pods)
 	}
 
-	// A drained machine's pod waits for that machine, and the budget protects the other two pods.
+	// The replacement of an evicted pod must wait until the drained machine returns. Meanwhile, the disruption
+	// budget protects the other two pods.
 	const evictOnly = "--skip-wait-for-delete-timeout=1"
 	n.kubectl("drain", "m1", evictOnly)
 	m.finishTermination()
@@ -71,7 +72,8 @@ func (m *machines) add(name string) {
 	m.names = append(m.names, name)
 }
 
-// report sends each machine's heartbeat, and marks its new pod as ready. It ends the test if two pods share a machine.
+// report sends each machine's heartbeat, marks newly scheduled pods as ready, and counts the pods. It fails the
+// test if two pods share a machine.
 func (m *machines) report() (c census) {
 	m.t.Helper()
 	for _, name := range m.names {
@@ -109,7 +111,7 @@ func (m *machines) patchStatus(object, status string) {
 	m.kubectl("patch", object, "--subresource", "status", "--patch", `{"status": `+status+`}`)
 }
 
-// await reports until the pods are in the wanted states.
+// await calls report repeatedly until done accepts the census.
 func (m *machines) await(what string, done func(census) bool) {
 	m.t.Helper()
 	var c census

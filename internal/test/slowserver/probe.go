@@ -17,10 +17,10 @@ type Pair struct {
 	Old, New string                        // their addresses
 	Open     func(addr string) store.Store // the test closes it
 
-	// These change the old server, in this order.
+	// These functions reconfigure the old server. The test calls MakeReadOnly first.
 	MakeReadOnly, RejectLogins func()
 
-	DialsAfterMove bool // the store needs further connections, as with a program's Redis client
+	DialsAfterMove bool // the store dials again after a move, as it does with a program's own Redis client
 }
 
 // TestProbes tests a store's implementation of [hooks.Prober].

@@ -66,7 +66,7 @@ func (e *evidence) availabilityOf(child Child, backoff time.Duration, except *Pr
 				continue
 			}
 			pause := Span{r.To, r.To + backoff}
-			if e.outageOf(p, Span{r.To, r.To + noticeTime}) != nil { // the release may not have arrived
+			if e.outageOf(p, Span{r.To, r.To + noticeTime}) != nil { // the lease may not have been released yet
 				pause.To += releaseTimeout
 			}
 			own = own.without(pause)
@@ -207,7 +207,8 @@ func (e *evidence) connected(p *Process) availability {
 	for _, o := range e.Outages {
 		if o.affects(p) {
 			spans = spans.without(e.untilReconnected(o))
-			if e.cluster.isServer() && e.cutsOf(p, o.From-1) > 0 { // it waits for a witness
+			// If p was cut off before, this may be its second drop-out, so it waits for a witness.
+			if e.cluster.isServer() && e.cutsOf(p, o.From-1) > 0 {
 				spans = spans.without(o.extended(witnessWait))
 			}
 		}

@@ -106,7 +106,7 @@ func (e *embedded) usersPerFolder() int {
 	if e.config.NoPorts {
 		return 1
 	}
-	return 2 // in a deploy with Surge, the new process waits for the folder of the old one
+	return 2 // in a deploy with Surge, the new process waits for the old process's folder
 }
 
 func (e *embedded) joinOn(ctx context.Context, machine int, name string) (_ node, crash func()) {

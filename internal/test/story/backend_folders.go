@@ -11,8 +11,9 @@ import (
 	"testing"
 )
 
-// folders are the state folders of an embedded cluster. Each process reaches its folder through a symbolic link of
-// its own, because a process that is killed runs on for a moment, and must leave no trace.
+// folders are the state folders of an embedded cluster. A simulated process keeps running for a moment after it
+// is killed, and its writes must not reach the folder then. So each process uses its folder through a symbolic
+// link of its own, which leave removes.
 type folders struct {
 	t    *testing.T
 	root string
@@ -22,7 +23,7 @@ type folders struct {
 	of    map[owner][]*folder
 }
 
-// owner says which processes use the same folders.
+// owner identifies the processes that use the same folders: they have the same machine and the same name.
 type owner struct {
 	machine int
 	name    string
@@ -43,8 +44,9 @@ func newFolders(t *testing.T) *folders {
 	return &folders{t: t, root: root, of: map[owner][]*folder{}}
 }
 
-// take returns the owner's first folder that has fewer than maxUsers processes, or a new one. With more than two,
-// the order in which they get the lock would be unknown. What is written to the path after leave is lost.
+// take returns a link to the owner's first folder that has fewer than maxUsers processes, or to a new folder.
+// maxUsers must be at most two, or the order in which the processes get the lock would be unknown. After a call
+// of leave, writes to path do not reach the folder.
 func (f *folders) take(o owner, maxUsers int) (path string, leave func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -59,8 +61,8 @@ func (f *folders) take(o owner, maxUsers int) (path string, leave func()) {
 	return link, func() { f.leave(d, link) }
 }
 
-// losesOneInRestart reports whether a folder that is in use would stay unused if all processes started again, because
-// those take their owner's first folders.
+// losesOneInRestart reports whether a folder that is in use would be left unused if all processes restarted.
+// That can happen because restarted processes fill their owner's folders in order, from the first.
 func (f *folders) losesOneInRestart(maxUsers int) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -82,7 +84,8 @@ func (f *folders) leave(d *folder, link string) {
 	defer f.mu.Unlock()
 	f.check(os.Remove(link))
 	if link == d.links[0] {
-		if err := os.Remove(filepath.Join(d.path, "highlander.lock")); !errors.Is(err, fs.ErrNotExist) { // as with NoFolders
+		// With NoFolders, there is no lock file.
+		if err := os.Remove(filepath.Join(d.path, "highlander.lock")); !errors.Is(err, fs.ErrNotExist) {
 			f.check(err)
 		}
 	}

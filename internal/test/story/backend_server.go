@@ -185,7 +185,7 @@ func (s *server) close() {
 // a switch-over, it says that the server may have lost writes.
 type distantStore struct {
 	store.Store
-	client *storetest.Client // below Store
+	client *storetest.Client // the client that Store wraps
 	server *server
 	term   atomic.Int32 // the switch-overs before the last watch, plus one; zero before the first watch
 }
@@ -204,13 +204,15 @@ func (s *distantStore) Swap(ctx context.Context, records ...store.Record) error 
 	return s.Store.Swap(ctx, records...)
 }
 
-// Server implements [hooks.Prober]. A switch-over has fenced the former primary, so no probe finds another.
+// Server implements [hooks.Prober]. A simulated switch-over fences the former primary, so a probe never finds a
+// second primary.
 func (s *distantStore) Server() string { return fmt.Sprint("primary ", s.term.Load()) }
 
 // Credential implements [hooks.Prober].
 func (*distantStore) Credential(context.Context) string { return "" }
 
-// Probe implements [hooks.Prober]. Its empty write suffers the faults of the node's link and of the server.
+// Probe implements [hooks.Prober]. It makes an empty write, so that faults of the node's link and of the server
+// affect the probe too.
 func (s *distantStore) Probe(ctx context.Context, moveTo func(hooks.Answer) bool) error {
 	time.Sleep(2 * s.server.config.Latency)
 	if err := s.client.Swap(ctx); err != nil {

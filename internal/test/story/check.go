@@ -53,11 +53,12 @@ func (v Violation) classified() suite.Violation {
 	return suite.Rule{Kind: rule.Kind, Name: rule.Name}.Violationf("%s at %s: %s", v.ID, clock(v.At), v.Text)
 }
 
-// appliesTo reports whether the rule holds for a journal. Most rules expect that one fault has ended before the next.
+// appliesTo reports whether the rule should be checked for a journal. Most rules assume that each fault ends
+// before the next begins.
 func (r Rule) appliesTo(j *Journal) bool {
 	switch {
 	case r.Kind == suite.Safety:
-		return j.Sickness == nil || !j.Story.Cluster.NoQuorum // both sides of a netsplit then run children
+		return j.Sickness == nil || !j.Story.Cluster.NoQuorum // without a quorum, both sides of a netsplit run children
 	case j.Sickness != nil:
 		return r.Name == sickRuleName
 	}

@@ -45,7 +45,7 @@ func DrawPatchNight(seed uint64) Story {
 	return s
 }
 
-// breakVersion lets all workers and jobs fail at once in a version.
+// breakVersion makes every worker and job of version v fail right after its start.
 func (p *Program) breakVersion(v Version) {
 	fault := Fault{Symptom: Fails, After: 40 * ms, Version: v}
 	for i := range p.Workers {

@@ -12,11 +12,12 @@ func DrawSick(seed uint64) Story {
 	d := dice{rand.New(rand.NewPCG(seed, 4))}
 	c := Cluster{Kind: oneOf(d, Notifying, Notifying, Polling), TTL: oneOf(d, 12*second, 12*second, 20*second), Latency: oneOf(d, 0, 1*ms, 5*ms)}
 
-	// The shorter cuts end the leases of a crontab's jobs, but not the lease of its name.
+	// The shorter cuts end the leases of a crontab's jobs, but not the lease of the crontab's name.
 	down := oneOf(d, d.between(c.TTL-4*second, c.TTL-2*second), d.between(c.TTL-2*second, 3*c.TTL))
 	s, sickness := d.sickStory(c, down, oneOf(d, Flaps, Flaps, Lossy, NoAnswers, NoRequests))
 
-	if sickness.Link != NoAnswers && d.chance(25) { // a node whose renewals arrive is never overdue
+	// With NoAnswers, the sick node's renewals still arrive, so the other nodes never find it overdue.
+	if sickness.Link != NoAnswers && d.chance(25) {
 		s.lengthenOtherTTLs(sickness.Host, oneOf(d, 30*second, 90*second))
 		return s
 	}
@@ -28,13 +29,14 @@ func DrawSick(seed uint64) Story {
 			after = 30 * second
 		}
 	}
-	if d.chance(10) { // longer than a host goes last
+	if d.chance(10) { // outlast the period in which a sick host goes last
 		s.Quiet += failedLastTime
 	}
 	return s
 }
 
-// lengthenOtherTTLs gives all hosts but the sick one a long TTL, and delays the sickness until they count as steady.
+// lengthenOtherTTLs gives the sound hosts a long TTL, and delays the sickness until those hosts count as
+// steady.
 func (s *Story) lengthenOtherTTLs(sick Host, ttl time.Duration) {
 	s.Cluster.TTLOf = map[Host]time.Duration{"a": ttl, "b": ttl, "c": ttl}
 	delete(s.Cluster.TTLOf, sick)

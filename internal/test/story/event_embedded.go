@@ -117,8 +117,9 @@ func (w *world) listingTime(hosts []Host) (d time.Duration) {
 	return d
 }
 
-// waitForLostFolder returns how long a cluster that stops now may wait, after its restart, for a
-// folder that no process takes again, such as that of a replica that was killed for good.
+// waitForLostFolder returns how long the cluster may wait for a missing state folder if it stops now and
+// restarts. A folder is missing if no process takes it again, for example because its replica was killed for
+// good.
 func (w *world) waitForLostFolder() (wait time.Duration) {
 	if e := w.backend.(*embedded); e.folders.losesOneInRestart(e.usersPerFolder()) {
 		return folderWait

@@ -7,20 +7,21 @@ import (
 	"highlander/internal/base/retry"
 )
 
-// Sicken gives a host a bad link until the end of the story, which goes on meanwhile. The link is down and up in
-// turn, beginning with down. On a server it is the link of the host's first process, which must not be replaced.
+// Sicken gives a host a bad link until the end of the story. Later events do not wait for it. The link
+// alternates between down and up, and goes down first. In a cluster on a server, only the host's first process
+// is affected, so the story must not replace that process.
 type Sicken struct {
 	Host     Host
 	Link     LinkFault
 	Down, Up time.Duration
-	Uneven   bool // each time in which the link is up is random, from half of Up to twice Up
+	Uneven   bool // the link stays up for a random time, from half of Up to twice Up
 	Times    int  // how often the link goes down before the host recovers; without a limit if zero
 }
 
 // LinkFault is what a bad link does.
 type LinkFault string
 
-// The faults of a link. An embedded cluster has only the first two.
+// The faults of a link. An embedded cluster supports only Flaps and Lossy.
 const (
 	Flaps      LinkFault = "flaps"
 	Lossy      LinkFault = "lossy"       // it flaps, and also stalls for moments while it is up

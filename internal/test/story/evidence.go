@@ -79,10 +79,11 @@ func (e *evidence) deathsOf(host Host) int {
 	return len(kills) + len(outages) + len(expiries)
 }
 
-// mayBeSick reports whether a process may go last at t, and give up its ids, because it alone was cut off twice.
+// mayBeSick reports whether p may count as sick at t, because it was cut off twice while the other processes
+// stayed connected. A sick process goes last and gives up its ids.
 func (e *evidence) mayBeSick(p *Process, t time.Duration) bool { return e.cutsOf(p, t) >= 2 }
 
-// cutsOf returns how many outages of only one process have begun by t.
+// cutsOf returns how many outages that affected only p have begun by t.
 func (e *evidence) cutsOf(p *Process, t time.Duration) int {
 	return len(filter(e.Outages, func(o *Outage) bool { return o.Only == p && o.From <= t }))
 }

@@ -166,7 +166,7 @@ type Outage struct {
 
 func (o *Outage) affects(p *Process) bool { return o.Only == nil || o.Only == p }
 
-// Sickness is what a [Sicken] has done. Its cuts are not among the outages.
+// Sickness records what a [Sicken] has done. Its cuts are not listed in the journal's Outages.
 type Sickness struct {
 	Sicken
 	Cuts []Span // the times in which the link was down
@@ -215,7 +215,7 @@ type Command struct {
 type Wait struct {
 	Span
 	ID     string
-	Asked  Span // the trigger, which ends when the wait begins
+	Asked  Span // the call that triggered the run; the wait begins when it returns
 	Result cron.Result
 	Err    error
 }

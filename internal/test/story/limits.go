@@ -45,7 +45,7 @@ const (
 	folderWait  = 30 * time.Second // for missing state folders, after all nodes have restarted
 
 	// docs/design/server-protocol.md
-	witnessWait    = 6 * time.Second        // after an outage that may be a node's second drop-out
+	witnessWait    = 6 * time.Second        // longest wait for steady nodes to renew, after a possible second drop-out
 	answerInterval = 200 * time.Millisecond // between the renewals of a roll call, outside a crowd
 
 	// docs/design/embedded-protocol.md

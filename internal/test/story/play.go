@@ -42,7 +42,7 @@ type world struct {
 	replicas []*supervisor
 	pods     int            // how many replicas rollouts have started
 	marks    sync.Map       // see markOf
-	running  sync.WaitGroup // the supervisors, also those that are no longer listed, and a sickness
+	running  sync.WaitGroup // all supervisors, even if removed from replicas, a Sicken, and operators' waits
 
 	ctx context.Context // ends with the story
 	end context.CancelFunc

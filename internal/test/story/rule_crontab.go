@@ -63,8 +63,8 @@ func (c *crontabRule) checkLineCauses(line Line) {
 	}
 }
 
-// checkLineLeavesLostMount requires that no run starts on a host whose mount was lost before the run was due. A run
-// that has waited may rely on a check that is up to checkValidity old.
+// checkLineLeavesLostMount requires that no run starts on a host whose mount was lost before the run was due. A
+// run that starts late may rely on an eligibility check that is up to checkValidity old.
 func (c *crontabRule) checkLineLeavesLostMount(line Line) {
 	for _, r := range c.runs[line.ID] {
 		for _, u := range c.Unmounts {
@@ -101,8 +101,8 @@ func (c *crontabRule) checkLineTicks(line Line) {
 	}
 }
 
-// heldBackBy returns the time in which a holder that has lost its mount may start no run, but keeps the crontab for the
-// runs that it has.
+// heldBackBy returns the span in which a lost mount may hold up a line. During that span, the holder may not
+// start new runs, but it keeps the crontab until its current runs have ended.
 func (c *crontabRule) heldBackBy(line Line, u Unmounted) Span {
 	held := Span{u.From, u.From}
 	for _, r := range c.Runs {

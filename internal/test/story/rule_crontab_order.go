@@ -37,7 +37,9 @@ func (c *crontabRule) holdsUp(line Line, earlier, r *Run) bool {
 	if earlier.From > r.From && c.lineWasBusy(line, Span{earlier.Tick, r.From}) { // it could not start
 		return false
 	}
-	if earlier.From < r.Tick && c.isHeldBack(line, r.Tick) { // on time, r would not have waited either
+	// If the eligibility check delayed r, r need not wait for a run that had started before r was due. Had r
+	// started on time, it would not have waited either.
+	if earlier.From < r.Tick && c.isHeldBack(line, r.Tick) {
 		return false
 	}
 	// An edit leaves behind the runs that the line does not wait for itself.
@@ -72,7 +74,7 @@ func (c *crontabRule) turnOf(line Line, tick, deadline time.Duration, available 
 	return deadline
 }
 
-// isHeldBack reports whether the crontab's check may have put a tick off.
+// isHeldBack reports whether a failed eligibility check of the crontab may have delayed a tick.
 func (c *crontabRule) isHeldBack(line Line, tick time.Duration) bool {
 	return line.NeedsMount && slices.ContainsFunc(c.Unmounts, func(u Unmounted) bool {
 		return u.extended(highlander.DefaultEligibilityInterval).contains(tick)

@@ -55,7 +55,8 @@ func (c messagesRule) check() {
 
 func (m *Message) isOfOutage() bool { return m.Kind == alarm.NoAnswer }
 
-// isOfFailure reports whether a message is about a failure of the work, which no other open message may hide.
+// isOfFailure reports whether a message is about a failure of the work. Such a message must be sent even while
+// another kind of problem is open.
 func (m *Message) isOfFailure() bool {
 	return m.Kind == problems.CrashLoop || m.Kind == problems.RunFailed || m.Kind == problems.Failed
 }
@@ -71,7 +72,8 @@ func (c messagesRule) isReported(id string, t time.Duration) bool {
 	return endsOpen(messages)
 }
 
-// endsOpen reports whether messages leave a problem open. A failure may begin and end during another error.
+// endsOpen reports whether a problem is still open after the messages. A failure may begin and end while
+// interruptions are reported, so its recovery does not close the problem about the interruptions.
 func endsOpen(messages []*Message) bool {
 	isOpen := func(messages []*Message) bool { return len(messages) > 0 && !last(messages).IsRecovery }
 	isOfInterruptions := func(m *Message) bool { return m.Kind == problems.InterruptedOften }
@@ -81,7 +83,7 @@ func endsOpen(messages []*Message) bool {
 // isWatched reports whether one process has served, and has been in touch with the cluster, during a span.
 func (c messagesRule) isWatched(id string, during Span) bool {
 	stays := func(p *Process) bool { return c.connected(p).covers(during) }
-	changes := func(p *Process) bool { return during.contains(p.Stopping) || during.contains(p.To) } // it reports while it drains
+	changes := func(p *Process) bool { return during.contains(p.Stopping) || during.contains(p.To) } // p reports until it exits
 	return slices.ContainsFunc(c.Processes, stays) && !slices.ContainsFunc(c.Processes, changes) && c.isCalm(id, during)
 }
 
@@ -183,8 +185,9 @@ func (c messagesRule) hasFinished(id string, t time.Duration) bool {
 	return len(runs) > 0 && slices.ContainsFunc(c.program.Workers, func(w Worker) bool { return w.ID == id && w.isDone(last(runs)) })
 }
 
-// isReportedByItsHost reports whether an embedded node of the host of p has sent an error of an id during a span.
-// Such nodes see each other without a quorum, so only one of them reports. It may know of a more urgent error too.
+// isReportedByItsHost reports whether any embedded node on p's host has reported an error of the id during a
+// span. The nodes of one host see each other even without a quorum, so only one of them reports. Any kind of
+// error counts, because that node may know of a more urgent error than the outage.
 func (c messagesRule) isReportedByItsHost(id string, p *Process, during Span) bool {
 	return c.cluster.Kind == Embedded && slices.ContainsFunc(c.messagesOf(id), func(m *Message) bool {
 		return m.Process.Host == p.Host && !m.IsRecovery && during.contains(m.At)
@@ -277,16 +280,17 @@ func (c messagesRule) isLostWithTheQuorum(m *Message) bool {
 	return stored == nil || stored.Time.Before(m.Failure.Time)
 }
 
-// isLastWordOfShutdown reports whether a node has sent "no holder" without its quorum, while it was the last one in a
-// shutdown of all nodes: see docs/design/life-of-a-message.md.
+// isLastWordOfShutdown reports whether m is a "no holder" that the last node sent during a shutdown of all
+// nodes, when it had lost its quorum: see docs/design/life-of-a-message.md.
 func (c messagesRule) isLastWordOfShutdown(m *Message) bool {
 	staysLonger := func(p *Process) bool { return p != m.Process && p.contains(m.Process.To) && p.Stopping > m.At }
 	isLast := m.Process.Stopping <= m.At && !slices.ContainsFunc(c.Processes, staysLonger)
 	return c.cluster.Kind == Embedded && m.Kind == problems.NoHolder && !m.IsRecovery && isLast
 }
 
-// endedWithoutReporter reports whether a failure began after the last round of a process that was killed, and ended
-// before a new reporter could take over from that process: see docs/design/life-of-a-message.md.
+// endedWithoutReporter reports whether the failure in m began and ended while no process was reporting. That
+// gap lasts from the last round of a killed process until a new reporter takes over: see
+// docs/design/life-of-a-message.md.
 func (c messagesRule) endedWithoutReporter(m *Message) bool {
 	return m.IsImmediate && slices.ContainsFunc(c.Processes, func(p *Process) bool {
 		vacancy := Span{p.To - roundInterval, p.To + c.cluster.ttl() + handOverTime + roundInterval}

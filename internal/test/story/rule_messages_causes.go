@@ -8,12 +8,14 @@ import (
 	"highlander/internal/ops/problems"
 )
 
-// checkNoFailureIsHidden requires that --notify has the error of a child that keeps failing, whatever it heard before.
+// checkNoFailureIsHidden requires that --notify receives the error of a child that keeps failing, whichever
+// messages it has received before.
 func (c messagesRule) checkNoFailureIsHidden(id string) {
 	for _, m := range c.messagesOf(id) {
 		during := Span{m.At - messageDelay, m.At + callDelay}
 		if f := last(c.Snapshots).Status(id).Failure; f != nil && f.InRow > 0 && f.Since.Sub(epoch) <= m.At && !c.isWatched(id, during) {
-			during.To = max(during.To, c.Quiet.To) // it began in a deploy, and goes on until the end
+			// The failure began during a deploy and lasts until the end of the story, so check at the end.
+			during.To = max(during.To, c.Quiet.To)
 			during.From = during.To - callDelay - messageDelay
 		}
 		if !m.IsImmediate || !isOfFault(m) || during.To > c.Quiet.To || !c.isWatched(id, during) {
@@ -31,11 +33,12 @@ func (c messagesRule) checkNoFailureIsHidden(id string) {
 	}
 }
 
-// isOfFault reports whether a message has the error of a child's [Fault].
+// isOfFault reports whether a message contains the error of a child's [Fault].
 func isOfFault(m *Message) bool { return strings.Contains(m.Text, errFault.Error()) }
 
-// wasCorrected reports whether a call is about a run that had failed by itself, but was taken for interrupted at first.
-// The next failure is then not sent, because the job's results no longer show an interruption.
+// wasCorrected reports whether one of the calls is about a run that failed by itself, but was first recorded as
+// interrupted. Once that result is corrected, the job's results show no interruption, so the next failure does
+// not count as a new problem and is not sent.
 func (c messagesRule) wasCorrected(calls []*Message) bool {
 	return slices.ContainsFunc(calls, func(m *Message) bool {
 		return slices.ContainsFunc(c.runs[m.ID], func(r *Run) bool {
@@ -44,8 +47,9 @@ func (c messagesRule) wasCorrected(calls []*Message) bool {
 	})
 }
 
-// wasGatheredWithInterruption reports whether the last call was caused by a run that failed by itself, but describes a
-// later run, which was interrupted before the call. The job's own failure then counts as reported.
+// wasGatheredWithInterruption reports whether the last call combined two runs: a run that failed by itself, and
+// a later run that was interrupted before the call was made. The call describes only the later run, but the
+// job's own failure counts as reported too.
 func (c messagesRule) wasGatheredWithInterruption(id string, calls []*Message) bool {
 	return len(calls) > 0 && slices.ContainsFunc(c.messagesOf(id), func(m *Message) bool {
 		call := last(calls)
@@ -53,7 +57,8 @@ func (c messagesRule) wasGatheredWithInterruption(id string, calls []*Message) b
 	})
 }
 
-// mayEndAHang reports whether m is about a run that was reported as hanging, or that has hung while such a call was open.
+// mayEndAHang reports whether m may be about the end of a run that hung. Either --notify was told of a hang
+// after the run's tick, or the run hung while an earlier call about a hang was still open.
 func (c messagesRule) mayEndAHang(m *Message, calls []*Message) bool {
 	tick := m.Failure.Tick.Sub(epoch)
 	hasHung := slices.ContainsFunc(c.program.Jobs, func(job Job) bool { return job.ID == m.ID && m.At-tick >= hangsAfterTicks*job.Every })
@@ -63,14 +68,16 @@ func (c messagesRule) mayEndAHang(m *Message, calls []*Message) bool {
 	})
 }
 
-// tellsOfNewFailure reports whether a call may follow an open one: it is about a failure and the open call is not, or
-// it is about a run that has failed by itself and the open call is about an interrupted run.
+// tellsOfNewFailure reports whether the call m may be made while an earlier call is still open. That is allowed
+// if m is about a failure and the open call is not. It is also allowed if the open call is about an interrupted
+// run and m is not.
 func (c messagesRule) tellsOfNewFailure(m, open *Message) bool {
 	isInterrupted := func(m *Message) bool { return strings.Contains(m.Failure.Error, string(cron.Interrupted)) }
 	return m.isOfFailure() && !open.isOfFailure() || open.Kind == problems.RunFailed && isInterrupted(open) && !isInterrupted(m)
 }
 
-// checkNoHostIsBlamed requires that no message about interruptions names a host, if only the server was ever away.
+// checkNoHostIsBlamed requires that no message about interruptions names a host in a story in which all outages
+// were outages of the server.
 func (c messagesRule) checkNoHostIsBlamed() {
 	isOfOneProcess := func(o *Outage) bool { return o.Only != nil }
 	hasDeaths := slices.ContainsFunc(c.Processes, func(p *Process) bool { return p.Killed })
@@ -78,7 +85,7 @@ func (c messagesRule) checkNoHostIsBlamed() {
 		return
 	}
 	for _, m := range slices.Concat(c.Messages, c.Calls, c.Warnings) {
-		// The nodes can tell only if two hosts have lived through the outages.
+		// The nodes can tell that the server was at fault only if processes on two hosts saw all the outages.
 		sawAll := filter(c.Processes, func(p *Process) bool { return p.From < c.Outages[0].From && p.Stopping > m.At })
 		canTell := slices.ContainsFunc(sawAll, func(p *Process) bool { return p.Host != sawAll[0].Host })
 		if canTell && isOfInterruptions(m.Kind) && strings.Contains(m.Text, "last on") {

@@ -48,7 +48,8 @@ func (c messagesRule) checkCallsAlternate(calls, messages []*Message) {
 	}
 }
 
-// isOvertaken reports whether a call had to be repeated, and the call about a later failure has got through first.
+// isOvertaken reports whether the call m had to be retried, and a call about a later failure was delivered
+// first.
 func isOvertaken(m, before *Message) bool {
 	return m.Retries > 0 && !m.isOfFailure() && before.isOfFailure() && m.Failure.Since.Before(before.Failure.Since)
 }
@@ -83,7 +84,8 @@ func (c messagesRule) checkNoCallIsLost(calls, messages []*Message) {
 		call := last(calls)
 		isHiddenByPause := call.Kind == problems.RunHangs || call.Kind == problems.TickMissed
 		mayWait := isRelapse(calls, settled.To) || isHiddenByPause && c.wasAsked(Pause, m.ID, Span{0, m.At})
-		// The report that led to the recovery may be older than a failure in the same moment.
+		// The child may have failed again just as the recovery was sent, too late for the report on which the
+		// recovery was based.
 		hasFailedAgain := slices.ContainsFunc(messages, func(f *Message) bool { return f.IsImmediate && f.At > m.At-noticeTime })
 		if isRecent := settled.contains(call.At); !call.IsRecovery && !mayWait && !hasFailedAgain && !isRecent && !c.mayDieWithItsNode(call) {
 			c.failf(m.ID, m.At, "--notify never hears of the recovery from %q", call.Kind)
@@ -108,8 +110,9 @@ func (c messagesRule) checkNoFalseAlarm(id string) {
 	}
 }
 
-// passesOnOutage reports whether a call is about an outage of the server that another node has just reported. The
-// reporter makes that call if the other node has saved its alert when it reconnected.
+// passesOnOutage reports whether a call is about an outage of the server that another node has just reported.
+// That happens if the other node saves its alert when it reconnects: the reporter then finds the alert, and
+// makes the call.
 func (c messagesRule) passesOnOutage(call *Message) bool {
 	return slices.ContainsFunc(c.Messages, func(m *Message) bool {
 		o := c.outageOf(m.Process, Span{m.At, m.At})

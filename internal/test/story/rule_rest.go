@@ -92,7 +92,9 @@ func (c restRule) checkMovesEnd(restsAt time.Duration) {
 		switch troubled := c.isTroubled(child.ID); {
 		case troubled && child.Placement.Spread:
 			allowed += 2 * (1 + c.countLongLeases(leases))
-			if len(troubledSpread) > 1 && len(late) > 0 && late[0].isJob() { // see placement.Probation
+			// Repeated moves can push a job's failure out of its history, which ends its probation and causes
+			// further moves: see placement.Probation.
+			if len(troubledSpread) > 1 && len(late) > 0 && late[0].isJob() {
 				allowed += len(late) / highlander.MaxHistory
 			}
 		case troubled:
@@ -170,8 +172,9 @@ func (c restRule) mayAwaitDeadHeir(child Child, holder *Process, gap Span) bool 
 	})
 }
 
-// mayOvertakeRollCall reports whether a process has started in a switch-over in which another one has ended. The older
-// processes then wait for the ended one in their roll call, while the newcomer knows of no switch-over.
+// mayOvertakeRollCall reports whether newcomer started after a switch-over began, and an older process ended
+// during that switch-over. The roll call of the other old processes then waits for the ended process. The
+// newcomer does not wait, because it does not know of the switch-over.
 func (c restRule) mayOvertakeRollCall(newcomer *Process, o *Outage) bool {
 	hasEnded := func(p *Process) bool { return p.From < o.From && o.contains(p.To) }
 	return slices.Contains(c.SwitchOvers, o.Span) && newcomer.From >= o.From && slices.ContainsFunc(c.Processes, hasEnded)

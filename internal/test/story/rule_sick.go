@@ -7,8 +7,9 @@ import (
 	"highlander"
 )
 
-// sickRule is the rule that a minute after a sickness began, the work runs on the sound hosts as if the sick host
-// were dead. A host with a slow rhythm may interrupt the work twice instead.
+// sickRule is the rule that a minute after a sickness began, the work runs on the sound hosts as if the sick
+// host were dead. If the link goes down only rarely, the rule applies from the third cut instead, so the sick
+// host may interrupt the work twice.
 type sickRule struct{ *checker }
 
 func (c sickRule) check() {
@@ -49,8 +50,9 @@ func (c sickRule) check() {
 	}
 }
 
-// mayTieWithSickHost reports whether the holder of a spread id has shut down soon after spreading moved the id there, and
-// the id has then gone to the sick host. The node that gave the id up goes last too: see docs/reference/placement.md.
+// mayTieWithSickHost reports whether a spread id went to the sick host because its holder shut down soon after
+// spreading had moved the id to that holder. The node that gave the id up still goes last then, so it ties with
+// the sick host: see docs/reference/placement.md.
 func (c sickRule) mayTieWithSickHost(id string) bool {
 	leases := slices.CompactFunc(slices.Clone(c.runs[id]), func(a, b *Run) bool { return a.Token == b.Token })
 	for i := 1; i < len(leases); i++ {
@@ -63,7 +65,8 @@ func (c sickRule) mayTieWithSickHost(id string) bool {
 	return false
 }
 
-// settledAt returns when the minute has passed and the link goes down for the third time, or [Never].
+// settledAt returns the time from which the rule applies: a minute after the first cut or the start of the
+// third cut, whichever is later. It returns [Never] if there are fewer than three cuts.
 func (c sickRule) settledAt() time.Duration {
 	cuts := c.Sickness.Cuts
 	if len(cuts) < 3 {
@@ -72,7 +75,7 @@ func (c sickRule) settledAt() time.Duration {
 	return max(cuts[0].From+time.Minute, cuts[2].From)
 }
 
-// checkWorker allows no longer gap between the runs of a worker than a hand-over takes.
+// checkWorker requires that no gap between the runs of a worker is longer than a hand-over.
 func (c sickRule) checkWorker(w Worker, settled Span) {
 	gaps := availability{settled}
 	for _, r := range c.runs[w.ID] {
@@ -85,12 +88,14 @@ func (c sickRule) checkWorker(w Worker, settled Span) {
 	}
 }
 
-// checkTicks requires that each tick starts in time, unless it falls into a restart, or into a late run from
-// the unsettled time.
+// checkTicks requires that each tick starts in time. A tick is exempt if it is due during the restart of a
+// process, or during a run that started before the settled span.
 func (c sickRule) checkTicks(job Job, settled Span) {
 	delay := handOverTime
 	if isOldest := c.Sickness.Host == hosts[0]; isOldest && c.cluster.NoQuorum {
-		delay += lapseTime // it is the coordinator again after each return, so saves wait until it has timed out
+		// The sick host becomes the coordinator again whenever it returns, so in each cut, saves wait until it
+		// has timed out.
+		delay += lapseTime
 	}
 	for tick := job.tickAfter(settled.From); tick+delay < settled.To; tick += job.Every {
 		due := Span{tick, tick + delay}

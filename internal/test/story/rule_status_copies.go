@@ -59,7 +59,8 @@ func (c statusRule) steadyProcesses(s status) (running []*Process, isSteady bool
 	return running, isSteady && s.Holder.Since.Sub(epoch) < recently.From
 }
 
-// isStuckOnCheck reports whether the status of the crontab's name shows, with reason, that its holder fails the check.
+// isStuckOnCheck reports whether the status of the crontab's name is "stuck" because the holder fails its
+// eligibility check. The journal must confirm that the holder's host has lost its mount.
 func (c statusRule) isStuckOnCheck(s status) bool {
 	sinceLastCheck := Span{s.at - highlander.DefaultEligibilityInterval - noticeTime, s.at}
 	return s.problem.Kind == problems.Stuck && slices.ContainsFunc(c.Processes, func(p *Process) bool {

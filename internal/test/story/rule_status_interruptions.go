@@ -18,8 +18,8 @@ func isOfInterruptions(kind problems.Kind) bool {
 	return kind == problems.Interrupted || kind == problems.InterruptedOften
 }
 
-// checkInterruptions requires a problem for a worker that runs again after many lost leases. It allows no such
-// problem for deploys, moves or kills.
+// checkInterruptions requires that status shows a problem for a worker that runs again after losing many
+// leases. Status must not show a problem about interruptions if there were only deploys, moves or kills.
 func (c statusRule) checkInterruptions(s status) {
 	isQuiet := s.problem.Kind == "" || s.problem.Kind == problems.NoStandby
 	switch {
@@ -30,7 +30,8 @@ func (c statusRule) checkInterruptions(s status) {
 	}
 }
 
-// keepsBeingInterrupted reports whether a worker is running, and recent outages have ended the runs before.
+// keepsBeingInterrupted reports whether a worker is running, and its previous manyInterruptions runs all ended
+// recently with a lost lease.
 func (c statusRule) keepsBeingInterrupted(s status) bool {
 	runs := c.runsBefore(s.ID, s.at)
 	if len(runs) <= manyInterruptions || last(runs).isJob() || last(runs).To < s.at || c.cluster.Kind == InMemory {
@@ -42,8 +43,8 @@ func (c statusRule) keepsBeingInterrupted(s status) bool {
 	})
 }
 
-// mayBeInterrupted reports whether an id may have lost two leases by t, not both in a kill, and the last one
-// recently.
+// mayBeInterrupted reports whether an id may have lost at least two leases by t. The latest loss must be
+// recent, and at least one loss must have a cause other than a kill.
 func (e *evidence) mayBeInterrupted(t time.Duration) bool {
 	var faults []Span
 	for _, o := range e.Outages {

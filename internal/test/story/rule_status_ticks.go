@@ -41,7 +41,8 @@ func (c statusRule) scheduledIn(s Snapshot, statusOf func(id string) status) (al
 			isCalm:      func(during Span) bool { return c.isCalm(job.ID, during) },
 		})
 	}
-	if c.program.Crontab == nil || c.isStuckOnCheck(statusOf(crontabName)) { // that error stands for all lines
+	// If the crontab is stuck on its check, that one error covers all its lines.
+	if c.program.Crontab == nil || c.isStuckOnCheck(statusOf(crontabName)) {
 		return all
 	}
 

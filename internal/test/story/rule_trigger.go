@@ -7,7 +7,8 @@ import (
 	"highlander/cron"
 )
 
-// triggerRule is the rule that the wait for a triggered run ends soon after that run, and with its true outcome.
+// triggerRule is the rule that an operator's wait for a triggered run ends soon after the run does, and returns
+// the run's true outcome.
 type triggerRule struct{ *checker }
 
 func (c triggerRule) check() {
@@ -25,7 +26,7 @@ func (c triggerRule) checkWait(job Job, w *Wait) {
 	})
 	if len(attempts) > 0 {
 		r := last(attempts)
-		inspection := w.Asked.length() // the trigger has made one, which can take up to probeTime
+		inspection := w.Asked.length() // the trigger included one inspection, which can take up to probeTime
 		if by := c.reportedBy(job, r.Process, r.To) + waitLag + inspection; r.Ending == Returned && by < min(w.To, c.Quiet.To) {
 			c.failf(job.ID, by, "the wait goes on, though run %d has succeeded", r.Number)
 		}
@@ -60,7 +61,8 @@ func (c triggerRule) checkOutcome(job Job, w *Wait, r *Run) {
 	}
 }
 
-// mayGiveUp reports whether a wait may end at t, because the job may have lacked a node, or the cluster an answer, for too long.
+// mayGiveUp reports whether a wait may end at t without an outcome. It may if no node could run the job for
+// waitVacancy, or if the cluster did not answer for waitOutage.
 func (c triggerRule) mayGiveUp(job Job, t time.Duration) bool {
 	vacancy, silence := Span{t - waitVacancy, t}, Span{t - waitOutage + waitLag, t - waitLag}
 	canRun := func(p *Process) bool { return p.serving().covers(vacancy) && !c.mayBeIneligible(job.Child, p, vacancy) }

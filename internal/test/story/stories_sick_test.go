@@ -14,7 +14,7 @@ var (
 	prefersA   = Placement{Priority: map[Host]int{"a": 10, "b": 5}}
 	returnsToA = Placement{Priority: prefersA.Priority, Preempt: map[Host]time.Duration{"a": 10 * second}}
 
-	// The jobs of a crontab lose their leases in these cuts, but its name does not.
+	// These cuts end the leases of a crontab's jobs, but not the lease of the crontab's name.
 	shortCuts = Sicken{Host: "a", Link: Flaps, Down: 8 * second, Up: 12 * second}
 	twoCuts   = Sicken{Host: "a", Link: Flaps, Down: 8 * second, Up: 12 * second, Times: 2}
 
@@ -43,7 +43,8 @@ func TestPreferredWorkerLeavesASickHostAtItsSecondLoss(t *testing.T) {
 	})
 }
 
-// The link is back before the standby has renewed again, and so before a knows that only it was cut off.
+// The link comes back before the standby's next renewal, so host "a" does not yet know that it was the only
+// host to be cut off.
 func TestWorkDoesNotResumeOnAHostThatIsAboutToGoLast(t *testing.T) {
 	s := sickFrom30s(placedWorker(prefersA), Sicken{Host: "a", Link: Flaps, Down: 6700 * ms, Up: 12 * second}, minute)
 	s.Replicas = replicasOn("a", "b")
@@ -164,7 +165,8 @@ func TestSickHostWorksIfNoOtherCan(t *testing.T) {
 	failing := Worker{Child: Child{ID: "worker", Fault: Fault{Symptom: Fails, After: 100 * ms, Hosts: []Host{"b"}}}, Backoff: 10 * second}
 	for name, worker := range map[string]Worker{"ineligible": ineligible, "failing": failing} {
 		t.Run(name, func(t *testing.T) {
-			// The job lets b join the cluster in any case, so that b sees the cuts of a.
+			// The job makes host "b" join the cluster even if it cannot run the worker, so that "b" witnesses
+			// the cuts of "a".
 			s := sickFrom30s(Program{Workers: []Worker{worker}, Jobs: []Job{{Child: Child{ID: "job"}, Every: minute}}}, twoCuts, 2*minute)
 			s.Replicas = replicasOn("a", "b")
 			playOn(t, servers, s, func(t *testing.T, j *Journal) {
@@ -180,7 +182,7 @@ func TestSickHostDoesNotGiveAnIDToAHostOnWhichItHasFailed(t *testing.T) {
 	p := placedWorker(prefersA)
 	p.Workers = append(p.Workers, Worker{Backoff: 10 * second, Child: Child{
 		ID:        "picky",
-		Shutdown:  second, // it survives the cuts
+		Shutdown:  second, // with this short time to stop, the child survives the cuts
 		Placement: Placement{Priority: map[Host]int{"b": 1}, Preempt: map[Host]time.Duration{"b": second}},
 		Fault:     Fault{Symptom: Fails, After: 100 * ms, Hosts: []Host{"b"}},
 	}})

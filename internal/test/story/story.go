@@ -25,10 +25,11 @@ type Cluster struct {
 
 	RideOut time.Duration // on a server: see store.Options
 
-	// TTLOf has the hosts on a server whose replicas have another TTL. Only the rule about a sick host allows for it.
+	// TTLOf overrides TTL for the replicas of some hosts, on a server. Only sickRule takes it into account.
 	TTLOf map[Host]time.Duration
 
-	// Neighbours has the TTL of each node that another program has on the server. The first holds that program's id.
+	// Neighbours adds the nodes of another program to the server, one node for each TTL in the list. The first
+	// of these nodes holds that program's id.
 	Neighbours []time.Duration
 
 	// CrowdSize is the number of nodes on a server above which standbys rest. Zero leaves the product's

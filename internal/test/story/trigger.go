@@ -31,8 +31,8 @@ func (w *world) triggerAndWait(ctx context.Context, n node, id string) error {
 	return nil
 }
 
-// inspector inspects the cluster as the command does: through one connection to a server, or through any node of an
-// embedded cluster.
+// inspector returns a function that inspects the cluster as the command does: through one connection to a
+// server, or through any node of an embedded cluster.
 func (w *world) inspector() (inspect runwait.Inspect, done func()) {
 	e, isEmbedded := w.backend.(*embedded)
 	if !isEmbedded {

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// InFIPSMode runs the body of a top-level test with GODEBUG=fips140=only. That takes another process, because Go
-// reads the setting only at the start.
+// InFIPSMode runs the body of a top-level test with GODEBUG=fips140=only. It runs the test again in a new
+// process, because Go reads the setting only when a process starts.
 func InFIPSMode(t *testing.T, body func()) {
 	t.Helper()
 	if fips140.Enforced() {

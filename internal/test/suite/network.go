@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// RunIsolated is [IsolateNetwork] for a test whose nodes run in its own process. It runs the test again in a new
-// process that has a network of its own, and returns true when that has ended. In the new process it returns false,
-// and the test goes on.
+// RunIsolated is like [IsolateNetwork], for a test whose nodes run inside the test process. It runs the test
+// again in a new process that has a network of its own, waits for that process, and returns true. In the new
+// process it returns false, and the caller goes on with the test.
 func RunIsolated(t *testing.T) (isDone bool) {
 	t.Helper()
 	const isolatedEnv = "HIGHLANDER_TEST_ISOLATED"

@@ -8,7 +8,8 @@ import (
 )
 
 // IsolateNetwork gives the calling goroutine, and the processes that it starts, a network with only a loopback
-// interface. Nodes without configuration need that, because they join whoever is on the machine. It needs root.
+// interface. Tests of nodes without configuration need that, because such nodes join any other node on the
+// machine. IsolateNetwork requires root.
 func IsolateNetwork(t testing.TB) {
 	t.Helper()
 	Need(t, "lab", nil)

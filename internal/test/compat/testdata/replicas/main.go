@@ -106,7 +106,7 @@ func openWithClient(rawURL string, opts ...store.Option) (*store.Cluster, error)
 	return redis.New(goredis.NewClient(&goredis.Options{Addr: u.Host}), "", opts...)
 }
 
-// openDB returns a pool with two idle connections, as a program leaves behind.
+// openDB returns a pool with two idle connections, like the pool of a program that has already run queries.
 func openDB(driver, dsn string) *sql.DB {
 	db := must(sql.Open(driver, dsn))
 	for range 2 {
@@ -117,7 +117,8 @@ func openDB(driver, dsn string) *sql.DB {
 	return db
 }
 
-// observe stands in for replication, and then reports each renewal that the server stores.
+// observe reports each renewal that the server stores. With -copy-from, it first copies the records of that
+// cluster to the server, which simulates replication.
 func observe(s store.Store) {
 	if *copyFrom != "" {
 		source := must(open(*copyFrom)).Store()
