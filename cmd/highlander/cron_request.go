@@ -61,7 +61,7 @@ are added later.`,
 		send: (*cron.Client).Pause,
 		done: "is paused",
 		ifForgotten: "the cluster reports no working state folder, and without one a restart of all nodes forgets the pause; " +
-			"check that each node has state=DIR in its gossip:// URL, room on that disk, and release 0.4 or later",
+			"check that each node has state=DIR in its gossip:// URL, and room on that disk",
 	}, {
 		name:  "resume",
 		short: "Resume a paused job or crontab",
