@@ -17,9 +17,10 @@ import (
 // diagnosis decides why the server does not serve this node. The log, the reports and the frequency of
 // probes depend on it.
 //
-// The cause is what the server has last stated, such as a lock. Otherwise the server is slow if it has
-// answered anything while a request was late, and unreachable if not. So a server that hangs completely
-// counts as unreachable. Evidence counts for one TTL.
+// If the server has stated a cause in an error, such as a lock, the last stated cause applies. Otherwise the
+// server counts as slow if it has answered anything while a request was late, and as unreachable if it has
+// not. So a server that hangs completely counts as unreachable. Errors and answers older than one TTL are
+// ignored.
 type diagnosis struct {
 	ttl        time.Duration
 	answeredAt atomic.Int64 // a leasing.Instant; a Poller sets it too

@@ -20,9 +20,9 @@ type probingStore struct {
 	mu       sync.Mutex
 	servers  map[string]*storetest.Server
 	client   *storetest.Client
-	on, next string // the server of the connection, and that of the next login
+	on, next string // the servers of the current connection and of the next login
 	password string
-	refusal  error // of a login
+	refusal  error // the error with which logins fail, or nil
 	logins   int
 }
 

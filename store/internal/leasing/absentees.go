@@ -2,20 +2,22 @@ package leasing
 
 import "time"
 
-// followTime is how long a node's probes may lead to its own server after a peer has announced a move, because its
-// name for the server may be stale. After that, the node assumes that the peer has gone astray.
+// followTime is how long a node tries to follow a peer that has announced a move. The node's probes may keep
+// reaching its own server for a while, because the server's name may still resolve to the old address. If
+// they still do after followTime, the node assumes that the peer has moved to the wrong server.
 const followTime = 2 * time.Minute
 
 // absentees tracks the nodes that may have gone to a new primary without this node (rule Stay together).
 type absentees struct {
-	// awaited contains, by name, the nodes that were renewing when an outage began, until they have come back. The
-	// value is a copy of the node's session at its last renewal, because the record may be deleted.
+	// awaited maps the name of each node that was renewing when an outage began to its session, until that
+	// node has come back. The session is a copy from the node's last renewal, because the record may be
+	// deleted.
 	awaited map[string]session
 
 	mover   string  // the first node that has announced a move, or ""
 	movedAt Instant // when it did so
 
-	isLeftBehind bool // this node runs no child
+	isLeftBehind bool // this node must run no child: see Node.leftBehindAt
 }
 
 func (a *absentees) await(s *session) {
@@ -25,8 +27,9 @@ func (a *absentees) await(s *session) {
 	a.awaited[s.Node] = *s
 }
 
-// noteRenewal records a renewal or the clean end of another node's session. isBack is false if the renewal may have
-// waited for the end of the outage. Such a renewal proves nothing, because its node may have left meanwhile.
+// noteRenewal records a renewal or the clean end of another node's session. isBack is false if the renewal
+// may have been sent during the outage and stored only afterwards. Such a renewal does not prove that its
+// node is back, because the node may have left for a new primary meanwhile.
 func (a *absentees) noteRenewal(s *session, isBack bool, now Instant) {
 	if _, isAwaited := a.awaited[s.Node]; isBack || s.Closed || s.announcesRest() {
 		delete(a.awaited, s.Node)
@@ -56,7 +59,7 @@ func (a *absentees) stopAwaiting() { a.awaited = nil }
 // noteNewServer forgets the nodes of the previous server. A roll call waits for them.
 func (a *absentees) noteNewServer() { *a = absentees{isLeftBehind: a.isLeftBehind} }
 
-// setLeftBehind reports whether the verdict has changed.
+// setLeftBehind sets a.isLeftBehind, and reports whether the value has changed.
 func (a *absentees) setLeftBehind(isLeftBehind bool) (changed bool) {
 	changed, a.isLeftBehind = isLeftBehind != a.isLeftBehind, isLeftBehind
 	return changed

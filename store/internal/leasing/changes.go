@@ -19,7 +19,7 @@ type Changes struct {
 	// The following fields are ignored unless All is true.
 	Delay      time.Duration // the poll interval of the watch; zero if it does not poll
 	Process    string        // identifies this process to store.DeathProver, so other nodes can prove its death
-	Server     string        // who the server is; "" if it cannot be a former primary, or the store cannot probe
+	Server     string        // the server's identity; "" if it cannot be a former primary, or the store cannot probe
 	TokenFloor uint64        // new tokens must exceed this value, which comes from store.TokenFloor
 }
 

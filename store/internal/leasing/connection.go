@@ -8,47 +8,54 @@ import (
 	"highlander/internal/placement"
 )
 
-// maxWitnessWait limits connection.verdictAt, so that a long TTL does not delay the return of the work.
+// maxWitnessWait limits the wait for a witness (connection.verdictAt), so that a long TTL does not keep the
+// node from resuming work.
 const maxWitnessWait = 6 * time.Second
 
 const (
-	// minAbsence is how long requests must fail before their end is published as sessionValue.Returned.
+	// minAbsence is how long an outage must last for its end to be published in sessionValue.Returned.
 	minAbsence = time.Second
 
 	// outageSeriesGap is the longest time between two outages of one series.
 	outageSeriesGap = 2 * hooks.DemotionAfterFailure
 )
 
-// connection tells the outages of this node from the outages of the server (rule Drop out).
+// connection distinguishes outages that affect only this node from outages of the server (rule Drop out).
 //
-// A node that was cut off cannot tell from the records whether the server has worked meanwhile, because they show
-// only the last renewal of each session. So each node publishes since when its own connection has been steady.
-// A node has dropped out if another node, its witness, has been steady throughout its outage, and has renewed in it.
+// A node that was cut off cannot tell from the records whether the server has worked meanwhile, because they
+// show only the last renewal of each session. So each node publishes since when its own connection has been
+// steady, which means that the server has confirmed all its renewals promptly. This node has dropped out if
+// another node was steady and kept renewing throughout this node's outage. That other node is called the
+// witness.
 //
-// Being steady proves this if the witness renews often enough: its TTL is at most that of this node, or at most 1.5
-// times the length of the outage. A node with a longer TTL could sleep through a stall of the server. So it is a
-// witness only by its [testimony], which releases up to 0.9 do not give.
+// A steady node proves that the server has worked only if it renews often enough. Its TTL must be at most
+// this node's TTL, or at most 1.5 times the length of the outage. With a longer TTL, a stall of the server
+// could fall between two of its renewals. Such a node is a witness only if it gives a [testimony], which
+// releases up to 0.9 do not.
 type connection struct {
 	ttl      time.Duration
 	dropouts placement.Dropouts[Instant]
 
-	// isUp is true from a renewal that was confirmed in time until the next outage, so that an outage counts once.
+	// isUp becomes true when a renewal is confirmed in time, and false when an outage is noted. It keeps an
+	// outage from being counted twice.
 	isUp bool
 
 	// steadySince is the wall-clock time since which the server has confirmed all renewals promptly, or zero.
 	steadySince time.Time
 
-	troubledAt    Instant   // when the first request since the last confirmed renewal failed or was retried; zero if none
+	troubledAt    Instant   // the first failure or retry since the last confirmed renewal; zero if none
 	returnedAt    time.Time // see sessionValue.Returned
 	firstReturnAt time.Time // see sessionValue.ReturnsSpan
 	hasWitness    bool      // a witness has been found since the last confirmed renewal
 
-	// unwitnessed has the last outage of this node on the clock of each node that may still become a witness.
+	// unwitnessed contains the sessions that may still become a witness of this node's last outage. Each
+	// value is the period of that outage, converted to the clock of that session's node.
 	unwitnessed map[*session]beatSpan
 	ownOutage   beatSpan // the same outage on the clock of this node
 
-	// verdictAt is when a witness should have renewed, if the last outage may make this node sick. Until then the node
-	// does not resume work, which it might have to give up a moment later.
+	// verdictAt is the end of the wait for a witness. It is set only if the last outage could make this node
+	// sick. Until then the node does not begin a lease, because it might have to give the lease up a moment
+	// later.
 	verdictAt Instant
 }
 
@@ -59,7 +66,8 @@ type beatSpan struct{ from, to int64 }
 func (c *connection) noteRenewal(latency, watchDelay time.Duration, clock clock) {
 	c.isUp = c.isUp || latency < MaxRenewInterval(c.ttl)
 
-	// A poll follows each write at once, so a long poll interval must not excuse a stall.
+	// Allow for the delay of polling, but at most double the limit. A poll follows each write at once, so a
+	// long poll interval does not explain a late confirmation.
 	if limit := writeTimeout(c.ttl); latency > limit+min(watchDelay, limit) {
 		c.noteUnsteady()
 	} else if c.steadySince.IsZero() {
@@ -85,7 +93,8 @@ func (c *connection) noteUnsteady() { c.steadySince = time.Time{} }
 
 func (c *connection) isSteady() bool { return !c.steadySince.IsZero() }
 
-// announcedReturns returns sessionValue.Returned and ReturnsSpan. An old series is left out, to keep the renewals short.
+// announcedReturns returns the values of sessionValue.Returned and ReturnsSpan. Both are zero once the last
+// outage is older than outageSeriesGap, which keeps the session's record small.
 func (c *connection) announcedReturns(clock clock) (last, span int64) {
 	if clock.timeOfDay().Sub(c.returnedAt) > outageSeriesGap {
 		return 0, 0
@@ -93,8 +102,9 @@ func (c *connection) announcedReturns(clock clock) (last, span int64) {
 	return c.returnedAt.UnixMilli(), c.returnedAt.Sub(c.firstReturnAt).Milliseconds()
 }
 
-// announcedSteady returns sessionValue.Steady. It withholds the time for a TTL, because on Kubernetes every
-// distinct session value creates a time series in kube-state-metrics.
+// announcedSteady returns the value of sessionValue.Steady. It returns zero until the connection has been
+// steady for a TTL, because on Kubernetes every distinct session value creates a time series in
+// kube-state-metrics.
 func (c *connection) announcedSteady(clock clock) int64 {
 	if c.steadySince.IsZero() || clock.timeOfDay().Sub(c.steadySince) < c.ttl {
 		return 0
@@ -102,7 +112,7 @@ func (c *connection) announcedSteady(clock clock) int64 {
 	return c.steadySince.UnixMilli()
 }
 
-// noteOutage records that no renewal after the one sent at renewedAt was confirmed in time.
+// noteOutage records an outage: no later renewal than the one sent at renewedAt was confirmed in time.
 func (c *connection) noteOutage(renewedAt Instant, sessions *sessionTable, self *session, now Instant) {
 	c.isUp = false
 	c.noteTrouble(now)
@@ -118,15 +128,16 @@ func (c *connection) noteOutage(renewedAt Instant, sessions *sessionTable, self 
 	c.ownOutage = beatSpan{int64(self.Beat), int64(self.Beat) + now.Sub(renewedAt).Milliseconds()}
 }
 
-// seekWitness counts a dropout if a session has become a witness of the last outage. It reports whether the wait for a
-// witness has ended early: one is found, this node is alone, or all other nodes have returned from the same outage.
+// seekWitness counts a dropout if a session has become a witness of the last outage. It reports whether the
+// wait for a witness has ended before verdictAt. That happens if a witness is found, or if no live session
+// was steady when the outage began, for example because this node is alone or all nodes had the same outage.
 func (c *connection) seekWitness(now Instant) (hasEndedWait bool) {
 	isAwaited := false
 	for s, outage := range c.unwitnessed {
 		isSteady := s.Steady != 0 && s.Steady <= outage.from
 		length := time.Duration(outage.to-outage.from) * time.Millisecond
 		hasRenewedThroughout := ttlOf(s.sessionValue) <= max(c.ttl, length*3/2) && int64(s.Beat) >= outage.to
-		hasTestified := c.ownOutage.from <= int64(s.Witnessed) && int64(s.Witnessed) <= c.ownOutage.to // also for a sibling on this host
+		hasTestified := c.ownOutage.from <= int64(s.Witnessed) && int64(s.Witnessed) <= c.ownOutage.to // the testimony may be about another node on this host
 		switch {
 		case isSteady && (hasRenewedThroughout || hasTestified):
 			clear(c.unwitnessed)
@@ -134,7 +145,7 @@ func (c *connection) seekWitness(now Instant) (hasEndedWait bool) {
 			c.returnedAt, c.hasWitness = time.Time{}, true
 		case isSteady && s.isLive():
 			isAwaited = true
-		case !s.isLive() || int64(s.Beat) > outage.to+ttlOf(s.sessionValue).Milliseconds(): // see announcedSteady
+		case !s.isLive() || int64(s.Beat) > outage.to+ttlOf(s.sessionValue).Milliseconds(): // it has had a TTL to announce Steady
 			delete(c.unwitnessed, s)
 		}
 	}

@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// staleTime is how long a name may go on leading to a former primary.
+// staleTime is how long the server's name may still resolve to the former primary after a fail-over.
 const staleTime = time.Minute
 
 // location tracks which server this node is on, and its move to another.
 type location struct {
 	server string // Changes.Server; "" if the node makes no probes
 
-	left      string  // the server before it, or ""
+	left      string  // the previous server, or ""
 	arrivedAt Instant // when server last changed
-	strayedAt Instant // since when all answers have come from what seems to be a former primary; or zero
+	strayedAt Instant // since when probes have reached only what seems to be a former primary; or zero
 
 	doubtUntil Instant // until then the node probes often, because its logins have led to both servers
 
@@ -31,12 +31,14 @@ func (l *location) noteSnapshot(server string, now Instant) bool {
 		return false
 	}
 
-	// A reconnect has overtaken the move. The nodes on the new server must not hear that this node is leaving.
+	// A reconnect has reached another server before the move was complete. Withdraw the announcement, or the
+	// nodes on the new server would think that this node is leaving them.
 	if l.isMoving {
 		l.isMoving, l.switchAt = false, now
 	}
 
-	// A reconnect can follow a stale name too. A node that is back where it was must be free to leave again.
+	// If the node is back on its previous server, a reconnect may have followed a stale name. Do not record
+	// the server that it has just left as a former primary, so that the node is free to go there again.
 	left := l.server
 	if server == l.left && l.server != "" {
 		left, l.doubtUntil = "", now.Add(failOverTime)
@@ -45,16 +47,17 @@ func (l *location) noteSnapshot(server string, now Instant) bool {
 	return true
 }
 
-// mayMoveTo records that a probe has found another primary, and reports whether the node may go there. newestBeat is
-// the latest renewal that is stored there.
+// mayMoveTo records that a probe has found another writable server, and reports whether the node may move
+// there. newestBeat is the Beat of the latest renewal that is stored on that server.
 //
-// A stale name can lead to a former primary, and that has stored no renewal since this node came to its present server.
-// A successor has, because it has replicated them or because nodes work there. So the node goes to a server without
-// such a renewal only when its probes have led there for staleTime.
+// The server may be a new primary, or a former primary to which a stale name has led. A new primary has
+// stored a renewal since this node came to its present server, either by replication or because nodes already
+// work there. A former primary has not. So the node moves to a server without such a renewal only after its
+// probes have led there for staleTime.
 func (l *location) mayMoveTo(server string, newestBeat uint64, clock clock) bool {
 	since := l.arrivedAt
 	if server == l.left {
-		since = since.Add(staleTime) // other nodes may have left it later
+		since = since.Add(staleTime) // other nodes may have kept renewing there after this node left
 	}
 	if newestBeat == 0 || int64(newestBeat) >= clock.timeOfDayAt(since).UnixMilli() {
 		return true

@@ -195,8 +195,8 @@ func (n *Node) awaitStop(id *idState) Instant {
 	return Never
 }
 
-// SetServerCause sets why the server does not serve this node, or "" if it states another error. The cause is
-// recorded for leases that run out, and decides how often the node probes in an outage.
+// SetServerCause sets why the server does not serve this node. The cause is "" if the server returns some
+// other error. It is recorded for leases that run out, and decides how often the node probes in an outage.
 func (n *Node) SetServerCause(cause servererr.Cause) {
 	if n.claims.serverCause = cause; cause == servererr.Locked {
 		n.outage.noteLock(n.now)

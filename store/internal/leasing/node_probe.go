@@ -32,7 +32,8 @@ func (n *Node) HandleProbe(r ProbeResult) (moves bool) {
 // isRefused reports whether the server rejects this node's requests with an error, as a former primary may.
 func (n *Node) isRefused() bool { return n.outage.isOn && n.claims.serverCause == "" }
 
-// announcementTime returns how long a move waits for the server to store its announcement.
+// announcementTime returns how long this node waits for the server to store the announcement of a move,
+// before it moves anyway.
 func (n *Node) announcementTime() time.Duration {
 	if !n.HasSession() || n.isRefused() {
 		return 0
@@ -42,9 +43,10 @@ func (n *Node) announcementTime() time.Duration {
 
 // isElsewhere reports whether a probe has reached a server other than this node's.
 //
-// The names alone cannot tell: members of a group have different names and the same records, and some servers
-// have no name. But any server that shares this node's records has its last renewal, and a new primary has not.
-// The names decide only if that renewal may be older than the fail-over.
+// Comparing the servers' names is not enough. The members of a replication group have different names but the
+// same records, and some servers have no name. So isElsewhere looks for this node's last renewal: any server
+// that shares this node's records has stored it, and a new primary has not. The names are compared only if
+// that renewal may be older than the fail-over, so that a new primary could have it too.
 func (n *Node) isElsewhere(r ProbeResult, ownBeat uint64) bool {
 	hasReconnected, isSameName := n.prober.beganAt < n.location.arrivedAt, r.Server == n.location.server
 	if hasReconnected || isSameName && len(r.Sessions) == 0 {
@@ -55,9 +57,10 @@ func (n *Node) isElsewhere(r ProbeResult, ownBeat uint64) bool {
 	return ownBeat < n.prober.beat || !renewalIsRecent && !isSameName
 }
 
-// clusterProbeAt returns from when this node probes for the whole cluster. One node does so for failOverTime after a
-// peer has gone missing, or after an outage that its child has survived. That is enough, because the others follow when
-// it moves. It is the first node, in the order of probesBefore, that is not missing itself.
+// clusterProbeAt returns when this node starts to probe on behalf of the whole cluster. Such probes continue
+// for failOverTime after a peer has gone missing, or after an outage that this node's child has survived. One
+// probing node is enough, because the others follow when it moves. The task falls to the first node, in the
+// order of probesBefore, that is not missing itself.
 func (n *Node) clusterProbeAt() Instant {
 	firstAt, suspectsAt := Instant(0), Never
 	suspect := func(from Instant) {
@@ -90,7 +93,8 @@ func (s *session) probesBefore(other *session) bool {
 	return s.key < other.key
 }
 
-// neededProbeAt returns when the next probe is due on which a lease may depend.
+// neededProbeAt returns when the next needed probe is due. A probe is needed if a lease may depend on its
+// result.
 func (n *Node) neededProbeAt() Instant {
 	p, at, interval := &n.prober, Never, probeInterval(n.config.TTL)
 	if n.now < p.awaitedUntil {
@@ -108,7 +112,7 @@ func (n *Node) neededProbeAt() Instant {
 	return at
 }
 
-// routineProbeAt returns when the next probe is due that is only a precaution.
+// routineProbeAt returns when the next routine probe is due. A routine probe is only a precaution.
 func (n *Node) routineProbeAt() Instant {
 	p, ttl := &n.prober, n.config.TTL
 	jitter := time.Duration(mix(uint64(p.beganAt)) % uint64(routineInterval/6))
@@ -120,25 +124,28 @@ func (n *Node) routineProbeAt() Instant {
 	case !n.HasSession(): // a node that only observes is on the right server while the holders renew there
 		return max(n.holdersSilentAt(), seldom)
 	case n.outage.isOn && n.IsResting() && n.now >= n.outage.lockEndsAt:
-		// No move can be announced on a server that commits nothing, so each node has to ask.
+		// A server that commits nothing cannot store the announcement of a move, so each node must probe for
+		// itself.
 		return max(n.holdersSilentAt().Add(n.loginTurn()), p.nextAt(patience(ttl)))
 	case n.isRefused(): // twice as often, because a move may still save a lease
 		return p.nextAt(probeInterval(ttl) / 2)
-	case n.outage.isOn && !n.IsHolding(): // its store logs in after each time-out
+	case n.outage.isOn && !n.IsHolding(): // the store already logs in after each time-out
 		return Never
-	case p.isDenied(): // the driver only looks whether the credential has changed
+	case p.isDenied(): // such a probe logs in only if the credential has changed
 	case n.IsResting():
 		return n.crowdProbeAt()
 	case !n.IsHolding() || n.sessions.census.withoutProbes > 0:
-		// A node that makes no probes could not follow the holder. If its password is rejected, the other holders'
-		// passwords probably are too, and their denials would add up.
+		// Only holders probe without a suspicion, and only if all nodes can probe. A node that cannot probe
+		// could not follow the holder to a new primary. And if that node cannot probe because its password is
+		// rejected, the holders' passwords are probably rejected too, and their denied logins would add up.
 		seldom = Never
 	}
 	return min(seldom, max(n.clusterProbeAt(), often))
 }
 
-// crowdProbeAt returns when a resting node probes because the holders are silent. The logins of a whole crowd would
-// keep a slow server overloaded. So its nodes take turns for a minute, and together probe as often as one node would.
+// crowdProbeAt returns when a resting node probes because the holders are silent. If a whole crowd logged in
+// at once, it would keep a slow server overloaded. So for a minute the resting nodes take turns, and together
+// probe as often as a single node would.
 func (n *Node) crowdProbeAt() Instant {
 	round := time.Duration(n.sessions.nodes) * probeInterval(n.config.TTL)
 	turn := time.Duration(mix(n.own.current.hash^uint64(n.lastAwake.at)) % uint64(round))
@@ -151,7 +158,8 @@ func (n *Node) crowdProbeAt() Instant {
 // holdersSilentAt returns when the holders and heirs count as silent, unless one of them renews first.
 func (n *Node) holdersSilentAt() Instant { return n.lastAwake.at.Add(n.config.TTL / 2) }
 
-// loginTurn returns how long this node lets the rest of a crowd log in first (rule Take turns).
+// loginTurn returns how long this node delays a login, so that the nodes of a crowd do not all log in at once
+// (rule Take turns).
 func (n *Node) loginTurn() time.Duration {
 	if !n.IsResting() {
 		return 0
@@ -181,13 +189,14 @@ func (n *Node) probe() Instant {
 
 	isFirstSinceOutage := n.prober.beganAt < n.outage.changedAt
 	n.ready.Probe = n.prober.begin(n.own.current, n.now >= neededAt || isFirstSinceOutage, n.now)
-	return max(n.now, n.leftBehindAt()) // the probe may stay unanswered
+	return max(n.now, n.leftBehindAt()) // check again then, because the probe may never be answered
 }
 
-// askFirst implements rule Ask first. It returns until when a new lease must wait, unless a probe answers sooner.
+// askFirst implements rule Ask first. It returns the time until which a new lease must wait, unless a probe
+// answers sooner.
 //
-// The TTL runs during a stall, so a node whose old connection wakes may find an id free at once. The holder may be
-// running its child on a new primary by then.
+// The TTL keeps running during a stall. So when a node's old connection wakes, the node may find an id free
+// at once, although the holder has moved to a new primary and still runs its child there.
 func (n *Node) askFirst() Instant {
 	until := n.outage.after(n.config.TTL)
 	switch {

@@ -27,7 +27,7 @@ func (n *Node) ReconnectWindow() time.Duration { return n.restingCrowd().loginWi
 // awakeRenewal is the latest renewal of a holder or heir that the watch has reported.
 type awakeRenewal struct {
 	session *session // nil if there was none
-	at      Instant  // without a session, when the first snapshot arrived
+	at      Instant  // when it was reported; if session is nil, when the first snapshot arrived
 }
 
 // restEndsAt returns when this node's next renewal is due. It is called only while the node's stored session

@@ -1,6 +1,7 @@
 package leasing
 
-// The methods in this file stop the work of a node that its peers may have left for a new primary (rule Stay together).
+// The methods in this file stop this node's children if its peers may have moved to a new primary without it
+// (rule Stay together).
 
 // noteFailure records that a request has failed or timed out. At the start of an outage, it notes which peers must
 // come back from it.
@@ -10,7 +11,8 @@ func (n *Node) noteFailure() {
 	}
 	if !n.outage.isOn {
 		for _, s := range n.sessions.relevant() {
-			// Skip a peer that was missing before the outage, which may have begun a watch's timeout ago.
+			// Skip a peer that was already missing before the outage. The outage may have begun up to one
+			// watch timeout before this first failure.
 			if n.isPeer(s) && s.isLive() && n.now < n.missingAt(s).Add(n.watch.timeout) {
 				n.absentees.await(s)
 			}
@@ -40,7 +42,8 @@ func (n *Node) missingAt(s *session) Instant {
 	return silentFrom.Add(idleWatchTimeout(n.sessions.timeout(s)) + n.pace.slowLatency())
 }
 
-// absentAt returns when the first node that was renewing before an outage counts as not having come back.
+// absentAt returns when the first of the awaited nodes counts as missing. Those are the nodes that were
+// renewing before an outage and have not come back yet.
 func (n *Node) absentAt() Instant {
 	at := Never
 	for _, s := range n.absentees.awaited {
@@ -49,8 +52,9 @@ func (n *Node) absentAt() Instant {
 	return at
 }
 
-// leftBehindAt returns from when this node must run no child, because its peers may be on a new primary that it
-// cannot reach. They take its ids there a TTL after their arrival, and the child needs up to half a TTL to stop.
+// leftBehindAt returns when this node must stop running children, because its peers may be on a new primary
+// that it cannot reach. The peers take this node's ids a TTL after they arrive there, and a child needs up to
+// half a TTL to stop.
 func (n *Node) leftBehindAt() Instant {
 	at, ttl := Never, n.config.TTL
 	if n.absentees.mustFollow() {
@@ -63,14 +67,16 @@ func (n *Node) leftBehindAt() Instant {
 		return at
 	}
 
-	// Without a fail-over, the peers would have gone on with their old connections too.
+	// Without a fail-over, the missing peer would have kept its old connection, as this node has. So this
+	// node is left behind if a peer is missing and probes cannot log in to rule out a fail-over.
 	loginPatience := idleWatchTimeout(ttl) + intervalPerLatency*n.pace.slowLatency()
 	return min(at, max(absentAt, n.prober.failsAt(n.outage.changedAt, loginPatience)))
 }
 
 // stayTogether implements rule Stay together. It returns the time of the next check.
 func (n *Node) stayTogether() Instant {
-	// A resting node may not notice the stall that has made the holders leave.
+	// A resting node seldom writes, so it may not notice the stall that has made the holders leave. It
+	// therefore treats their silence as an outage.
 	last := n.lastAwake.session
 	areHoldersSilent := last != nil && last.isNamed() && n.now >= n.holdersSilentAt()
 	if areHoldersSilent && n.IsResting() && n.outage.failedAt < n.lastAwake.at {

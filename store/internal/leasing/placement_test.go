@@ -310,7 +310,8 @@ func TestLastHolderStopsWaitingForTheHeirWhenItsOutageEnds(t *testing.T) {
 	s.expect("a")
 }
 
-// The same order of reports must not let a standby overtake a last holder of higher priority.
+// The watch can report the end of the holder's session before it confirms the renewal that ends the standby's
+// outage. The standby must still wait for a last holder of higher priority.
 func TestStandbyWaitsForABetterHolderBeforeItsOutageEnds(t *testing.T) {
 	for _, holderReturns := range []bool{true, false} {
 		s := newScript(t)

@@ -3,13 +3,14 @@ package leasing
 import "time"
 
 const (
-	// failOverTime is how long after an outage a fail-over may still follow from it.
+	// failOverTime is how long after an outage a node still expects that the outage may lead to a fail-over.
 	failOverTime = 30 * time.Second
 
 	// routineInterval is the longest time between the probes of a holder that suspects nothing.
 	routineInterval = time.Minute
 
-	// answerLifetime is how long the answer to a probe lets leases begin.
+	// answerLifetime is how long after a probe's answer a lease may begin without another probe (rule Ask
+	// first).
 	answerLifetime = time.Second
 )
 
@@ -38,8 +39,8 @@ const (
 type ProbeResult struct {
 	Outcome    ProbeOutcome
 	Credential Credential
-	Server     string   // who has answered, in the form of Changes.Server
-	Sessions   []Record // on that server; may be empty if it is this node's server
+	Server     string   // the identity of the server that has answered, as in Changes.Server
+	Sessions   []Record // the sessions on that server; may be empty if it is this node's server
 }
 
 // beats returns the Beat of one session on the server that has answered, and the highest Beat of all sessions there.
@@ -56,19 +57,20 @@ func (r ProbeResult) beats(key string) (own, newest uint64) {
 type finding int
 
 const (
-	noObjection finding = iota // it has reached this node's server, or a busy one
-	newPrimary                 // the node moves there
-	noAnswer                   // it has failed, or has reached a server that seems to be a former primary
+	noObjection finding = iota // the probe has reached this node's server, or a busy server
+	newPrimary                 // the probe has reached a new primary, and the node moves there
+	noAnswer                   // the probe has failed, or has reached what seems to be a former primary
 )
 
 // prober tracks this node's probes. At most one runs at a time.
 type prober struct {
 	ttl time.Duration
 
-	// The latest probe. Before the first one, the times are those of the node's start, when it logged in too.
+	// These fields describe the latest probe. Before the first probe, both times are the node's start,
+	// because the node logged in then too.
 	beganAt, endedAt Instant // endedAt is Never while the probe runs
-	key              string  // of this node's session at beganAt
-	beat             uint64  // of that session's last confirmed renewal
+	key              string  // the key of this node's session at beganAt
+	beat             uint64  // the Beat of that session's last confirmed renewal
 	finding          finding // of the latest probe that has ended
 
 	wasBusy bool // the latest probe that has ended found the server full or slow
@@ -78,8 +80,9 @@ type prober struct {
 
 	awaitedUntil Instant // a lease waits for a probe until then (rule Ask first)
 
-	// denied is the credential that the server has rejected in the last probe, or zero. Each denial can lock the
-	// account, so only a needed probe tries that credential again, and not before retryAt.
+	// denied is the credential that the server has rejected in the last probe, or zero. Each denied login can
+	// lock the account. So that credential is tried again only if begin is called with isNeeded, and not
+	// before retryAt.
 	denied  Credential
 	retryAt Instant
 }
@@ -88,7 +91,8 @@ func (p *prober) isRunning() bool { return p.endedAt == Never }
 
 func (p *prober) isDenied() bool { return p.denied != Credential{} }
 
-// begin returns a new probe. self is nil if this node has no session, and isNeeded is false for a routine probe.
+// begin returns a new probe. self is nil if this node has no session. isNeeded is true if a lease may depend
+// on the probe, or if it is the first probe since an outage began or ended.
 func (p *prober) begin(self *session, isNeeded bool, now Instant) *Probe {
 	p.beganAt, p.endedAt = now, Never
 	probe := &Probe{Denied: p.denied}
@@ -119,8 +123,8 @@ func (p *prober) hasAnswered(after, now Instant) bool {
 	return p.beganAt >= after && !p.isRunning() && p.finding == noObjection && now.Sub(p.endedAt) < answerLifetime
 }
 
-// failsAt returns from when this node counts as unable to log in, judging by the probes since the given time. A
-// probe that is still unanswered after patience counts as failed.
+// failsAt returns when this node starts to count as unable to log in, or Never. It considers the probes since
+// the given time. A probe that is still unanswered after patience counts as failed.
 func (p *prober) failsAt(since Instant, patience time.Duration) Instant {
 	switch {
 	case p.finding == noAnswer && p.beganAt >= since:
@@ -137,7 +141,8 @@ func (p *prober) nextAt(pause time.Duration) Instant {
 	return p.endedAt.Add(max(pause, min(2*p.took, 2*p.tookBefore, routineInterval)))
 }
 
-// nextAfter is nextAt for a probe that must have begun after some news. The first such probe need not wait.
+// nextAfter is like nextAt, but for a probe that must begin after an event, which happened at the time news.
+// The first probe after the event is due without a pause.
 func (p *prober) nextAfter(news Instant, pause time.Duration) Instant {
 	if p.beganAt < news {
 		return news
@@ -145,17 +150,18 @@ func (p *prober) nextAfter(news Instant, pause time.Duration) Instant {
 	return p.nextAt(pause)
 }
 
-// probeInterval returns the time between the probes of a node that suspects a fail-over. It must leave time to
-// move before a node on the new primary has waited for a TTL.
+// probeInterval returns the time between the probes of a node that suspects a fail-over. It must be short
+// enough for the node to reach the new primary before a node there has waited a TTL and takes its ids.
 func probeInterval(ttl time.Duration) time.Duration { return min(ttl*5/12, 5*time.Second) }
 
 // outage is the latest period in which this node's requests have failed or timed out.
 type outage struct {
 	isOn      bool    // no renewal has been confirmed since failedAt
-	failedAt  Instant // of the latest failure; zero if there was none
+	failedAt  Instant // the time of the latest failure; zero if there was none
 	changedAt Instant // when isOn last changed
 
-	// A lock explains outages until lockEndsAt, because a slow server needs time to work off its backlog.
+	// Until lockEndsAt, an outage is attributed to a recent lock on the records instead of a fail-over. That
+	// time extends beyond the lock itself, because a slow server needs time to work off its backlog.
 	lockEndsAt Instant
 }
 

@@ -9,7 +9,8 @@ import (
 	"highlander/internal/connect/servererr"
 )
 
-// onSite runs a scene with several seeds. It gets a settled cluster with one id, and that id's holder.
+// onSite runs a scene with several seeds. The scene is passed a settled cluster with one id, and that id's
+// holder.
 func onSite(t *testing.T, nodes int, scene func(t *testing.T, w *world, holder *process)) {
 	t.Helper()
 	for seed := range uint64(5) {
@@ -91,7 +92,7 @@ func TestLeaseBeginsOnlyAfterAProbeAfterAnOutage(t *testing.T) {
 		holder.link.on = nil // its old connection is gone
 		holder.link.watched = nil
 		w.watchOn(holder, w.site.next)
-		w.site.old.commitsAt = 0 // its last renewal is not stored late
+		w.site.old.commitsAt = 0 // the holder's last renewal is not held back until the old server wakes
 		w.wantOneChild(time.Minute)
 		w.checkSettled(w.site.next)
 	})
@@ -291,7 +292,7 @@ func TestStaleNameLeadsNoNewNodeToAFormerPrimary(t *testing.T) {
 		w.run(w.now + staleTime)
 		w.checkSettled(w.site.next)
 
-		// A node that starts there is a reason to hurry.
+		// Once a new node renews on the old server, the others must move there without further delay.
 		w.boot(lateHost, 1)
 		w.wantOneChild(time.Minute)
 		w.checkSettled(w.site.old)
@@ -321,7 +322,7 @@ func TestStaleNameLeadsNoNodeBack(t *testing.T) {
 		w.run(w.now + 2*worldTTL)
 		w.checkSettled(w.site.next)
 
-		// It is a switch back after all.
+		// Now the old server really becomes the primary again, with the current records.
 		w.site.old.records = maps.Clone(w.site.next.records)
 		w.wantOneChild(time.Minute)
 		w.checkSettled(w.site.old)

@@ -89,17 +89,24 @@ type sessionValue struct {
 	// promptly, or zero (rule Drop out). Releases up to 0.8 neither write nor read it.
 	Steady int64 `json:"steady,omitempty"`
 
-	// Returned is the Unix time in milliseconds at which the server answered the owner again after an outage. It is
-	// zero if a witness has shown that the outage was the owner's own. It only informs the status.
-	// ReturnsSpan is how many milliseconds earlier the first outage of the same series ended.
-	// Witnessed is the last Beat of a session with a shorter TTL, which then fell silent while the server still worked:
-	// see [testimony]. Releases up to 0.9 neither write nor read these fields.
+	// Returned is the Unix time in milliseconds at which the server answered the owner again after an outage.
+	// It is zero if a witness has shown that the outage affected only the owner. It is used only for the
+	// status.
+	//
+	// ReturnsSpan is the number of milliseconds from the end of the first outage of the same series to
+	// Returned.
+	//
+	// Witnessed is the owner's [testimony] that the server still worked when a session with a shorter TTL
+	// fell silent. Its value is the last Beat of that session.
+	//
+	// Releases up to 0.9 neither write nor read these three fields.
 	Returned    int64  `json:"returned,omitempty"`
 	ReturnsSpan int64  `json:"returns_span,omitempty"`
 	Witnessed   uint64 `json:"witnessed,omitempty"`
 
-	// Probes says that the owner can follow other nodes to a new primary, and has no rejected password.
-	// Moving says that it is about to leave this server (rule Ask). Releases up to 0.9 neither write nor read these fields.
+	// Probes says that the owner can follow other nodes to a new primary: it makes probes, and its password
+	// has not been rejected. Moving says that the owner is about to leave this server (rule Ask). Releases up
+	// to 0.9 neither write nor read these fields.
 	Probes bool `json:"probes,omitempty"`
 	Moving bool `json:"moving,omitempty"`
 

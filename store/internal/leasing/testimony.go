@@ -7,9 +7,10 @@ import (
 
 // testimony lets this node be the witness of nodes with a shorter TTL (rule Drop out).
 //
-// A stall of the server can cost such a node its lease, and still fall between two renewals of this node. So when
-// that node becomes overdue, this node renews at once. If the server confirms the renewal before the other node can
-// have lost a lease, the server has worked, and this node says so in a second renewal.
+// A stall of the server can be long enough to cost such a node its lease, and still fall between two renewals
+// of this node. So when the other node's renewal becomes overdue, this node renews at once. If the server
+// confirms that renewal before the other node can have lost a lease, the server was working. This node then
+// publishes that fact in a second renewal, as sessionValue.Witnessed.
 type testimony struct {
 	ttl time.Duration
 
@@ -20,10 +21,11 @@ type testimony struct {
 // overdue describes the silence of a session after one of its renewals.
 type overdue struct {
 	beat     uint64
-	from, to Instant // the next renewal is overdue, but no lease of the session has ended
+	from, to Instant // in this period the next renewal is overdue, but no lease of the session has ended
 }
 
-// eachOverdue yields the next silence of each session that needs this node's testimony.
+// eachOverdue yields, for each session that needs this node's testimony, the period in which the session will
+// be overdue unless it renews first.
 func (t *testimony) eachOverdue(sessions *sessionTable, watchDelay time.Duration) iter.Seq[overdue] {
 	return func(yield func(overdue) bool) {
 		for _, s := range sessions.relevant() {

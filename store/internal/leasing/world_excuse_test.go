@@ -72,9 +72,9 @@ func (w *world) excusesLowToken(id string, token uint64) bool {
 	return token <= blind.token && blind.excuse.Use()
 }
 
-// hasSignOfFailOver reports whether the nodes on the former primary could know of the fail-over when the first node
-// reached the new primary. A sign is that node's announcement. After an outage, it is also where their logins lead,
-// or that their logins fail while that node is missing.
+// hasSignOfFailOver reports whether the nodes on the former primary could know of the fail-over when the
+// first node reached the new primary. They could if that node announced its move. After an outage, they also
+// could if their logins lead to the new primary, or if their logins fail while that node is missing.
 func (w *world) hasSignOfFailOver() bool {
 	s := w.site
 	if s.pioneerProbed {

@@ -22,7 +22,7 @@ const (
 	// faultAt is when the faults of a site begin. Its nodes have settled by then.
 	faultAt = 30 * time.Second
 
-	// leaveWithin is how soon after its logins reach the new primary a node must be there.
+	// leaveWithin is the time that a node has to move to the new primary once its logins lead there.
 	leaveWithin = 90 * time.Second
 
 	// siteStopWithin is the default time to stop, with which a child outlasts longestStall.
@@ -31,7 +31,7 @@ const (
 
 	forEver = time.Hour
 
-	// lateHost starts a node after the name has moved.
+	// lateHost is the host of a node that starts after the server's name has moved.
 	lateHost = "late"
 )
 
@@ -40,8 +40,8 @@ type site struct {
 	old, next *server
 
 	isGroup       bool   // each connection answers under another name
-	refusesWrites bool   // the old server does, with an error
-	commonName    string // if not "", neither server tells who it is
+	refusesWrites bool   // the old server refuses writes with an error
+	commonName    string // if not "", both servers answer under this name
 
 	moveAt, backAt time.Duration // when the name moves to the next server, and back; forEver if it does not
 	wakeAt         time.Duration // the end of the old server's stall at faultAt
@@ -116,7 +116,7 @@ func (w *world) stall(s *server, d time.Duration) {
 	}
 }
 
-// aimAtProbe may cause a fault just after a probe has begun, or a move.
+// aimAtProbe may cause a fault just after a probe or a move has begun.
 func (w *world) aimAtProbe(p *process) {
 	s := w.site
 	if !w.aimed || w.now > faultAt+time.Minute || w.IntN(3) > 0 {
@@ -149,7 +149,7 @@ func (w *world) drawLoginFaults(until time.Duration) {
 	w.say(nil, "logins take", loginTime, "and some have fault", fault, "until", until)
 }
 
-// playStalls stalls a server that stays the primary, whatever happens to logins.
+// playStalls repeatedly stalls a server that remains the primary, while logins may fail at random.
 func (w *world) playStalls() {
 	s := w.site
 	s.isGroup = w.IntN(4) == 0

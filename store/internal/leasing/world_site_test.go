@@ -42,18 +42,18 @@ const (
 
 // link is the store of a process.
 type link struct {
-	on      *server // of its connection; nil before the first login
-	watched *server // of its last snapshot
-	found   *server // by the probe that waits for Ready.Switch
-	name    string  // under which the server has answered
+	on      *server // the server of its connection; nil before the first login
+	watched *server // the server of its last snapshot
+	found   *server // the server found by the probe that waits for Ready.Switch
+	name    string  // the name under which the server has answered
 
 	loginTime  time.Duration
 	fault      loginFault
 	faultUntil time.Duration
 	password   byte
 
-	lag      time.Duration // its name for the server changes this much later
-	strayFor time.Duration // after its move, half of its logins lead back for this long
+	lag      time.Duration // how much later this process sees the server's name move
+	strayFor time.Duration // for this long after its move, half of its logins reach the old server
 	movedAt  time.Duration
 
 	probes, moves int
@@ -146,7 +146,8 @@ func (w *world) report(p *process, changes Changes) {
 	})
 }
 
-// sendOnLink has the server of p's last snapshot compare and swap a record. A write that times out is still stored.
+// sendOnLink sends a compare-and-swap to the server of p's last snapshot. A write that times out is still
+// stored.
 func (w *world) sendOnLink(p *process, r Record) {
 	s, watch := p.link.watched, p.watch
 	if s != p.link.on {
