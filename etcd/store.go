@@ -162,7 +162,7 @@ func (s *etcdStore) watch(ctx context.Context, c *connection, tell func(store.Ch
 	if err != nil {
 		return err
 	}
-	if stored.Header.ClusterId == 0 && isKine(ctx, c) { // etcd has a cluster ID, and is spared the request
+	if stored.Header.ClusterId == 0 && isKine(ctx, c) { // etcd has a cluster ID, so it never gets the extra request
 		return errKine
 	}
 	s.tokenFloor.Store(highestOldToken(s.prefix, stored.Kvs))

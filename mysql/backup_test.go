@@ -44,7 +44,7 @@ func TestNodesKeepFewConnectionsWhileABackupLocksTheirTable(t *testing.T) {
 	if mean := sum / samples / nodes; mean > 3.5 {
 		t.Errorf("a node has %.1f connections on average", mean)
 	}
-	if logins := proxy.Accepted() - before; logins > 10*nodes { // one after each time-out, and a lock times out after 2 s
+	if logins := proxy.Accepted() - before; logins > 10*nodes { // a node logs in after each lock time-out, which takes 2 s
 		t.Errorf("%d nodes log in %d times within a TTL", nodes, logins)
 	}
 

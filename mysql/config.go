@@ -96,7 +96,7 @@ func parseConfig(urlOrDSN string) (config, error) {
 		c.driver.Net, c.driver.Addr = "unix", socket
 	}
 	if hasPassword := c.driver.Passwd != "" || c.passwordFile != ""; hasPassword && fips140.Enforced() {
-		c.driver.AllowNativePasswords = false // its SHA-1 would panic
+		c.driver.AllowNativePasswords = false // this method uses SHA-1, which would panic
 	}
 	if err := c.tls.apply(c.driver); err != nil {
 		return config{}, err

@@ -29,9 +29,9 @@ const (
 // different tables form different clusters. Tell your migration tool to ignore the table, or it may
 // drop it.
 //
-// The cluster reserves one connection of the pool, and gives it back with its settings unchanged.
-// While the server does not answer, it takes up to four, or ten if half of the pool stays free. So
-// raise SetMaxOpenConns by four for each cluster. Close the cluster before the pool; the cluster
+// The cluster reserves one connection of the pool, and gives it back with its settings unchanged. While the
+// server does not answer, the cluster takes up to four connections, or up to ten if half of the pool stays
+// free. So raise SetMaxOpenConns by four for each cluster. Close the cluster before the pool; the cluster
 // does not close the pool.
 //
 // Add timeout=5s to the DSN. Without it, dials of a silent address can block a full pool for two

@@ -19,8 +19,9 @@ func newStore(s *source, o store.Options) mysqlStore {
 	return mysqlStore{store.NewPoller(s, o.PollInterval), s}
 }
 
-// Server returns "" for the member of a group, which refuses writes once it has left the group. It does so too for a
-// pool without a reserved connection, in which the node has no connection to move.
+// Server implements [hooks.Prober]. It returns "", which turns probes off, in two cases. A member of a
+// replication group needs no probes, because it refuses writes once it has left the group. And a node without
+// a reserved connection has no connection that it could move to a new primary.
 func (m mysqlStore) Server() string {
 	server, pool := m.source.lastServer.Load(), m.source.pool
 	if server == nil || pool.pinned.Load() || !pool.mayReserve() {
@@ -42,7 +43,7 @@ func (m mysqlStore) ask(ctx context.Context, conn *sql.Conn) (answer hooks.Answe
 	ctx, cancel := context.WithTimeout(ctx, m.source.ttl)
 	defer cancel()
 
-	// A new primary may be another release, or another product.
+	// Detect the dialect again, because a new primary may run another release or another product.
 	d, err := detectDialect(ctx, conn)
 	if err == nil {
 		answer.Server, err = d.identify(ctx, conn)

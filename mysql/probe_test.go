@@ -42,7 +42,8 @@ func TestProbes(t *testing.T) {
 	}
 }
 
-// MariaDB admits such a login, so the new connection could replace the one that works.
+// MariaDB accepts a login with an expired password, so a useless new connection could replace the working
+// one.
 func TestLeaseOutlastsAStallWithAnExpiredPassword(t *testing.T) {
 	t.Parallel()
 	server, table := sharedServer(t), newTable()

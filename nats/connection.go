@@ -73,7 +73,7 @@ func (s *natsStore) connect(ctx context.Context) (*activeConn, error) {
 		}
 		return nil, err
 	}
-	s.logins.Cancel() // a kept connection may have answered first
+	s.logins.Cancel() // the login is still running if a kept connection has answered first
 
 	active, end := context.WithCancel(s.life)
 	s.conn = &activeConn{c, active, sync.OnceFunc(func() {

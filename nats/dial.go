@@ -235,7 +235,7 @@ func (a *attempt) reportHandshake(address string) {
 // a dialer of the program, which cannot be interrupted.
 func connectTo(ctx context.Context, o nats.Options, progress *redial.Progress) (*nats.Conn, error) {
 	a := &attempt{ctx: ctx, progress: progress, limit: cmp.Or(o.Timeout, nats.DefaultTimeout), keep: func() bool { return true }}
-	a.reportHandshake("") // a dialer of the program reports nothing
+	a.reportHandshake("") // report now, because the program's own dialer would report no progress
 	if o.CustomDialer == nil && o.Dialer == nil && o.AllowMultipathTCP == nil {
 		a.lookup = redial.LookupOf(hostOf(o.Url))
 		o.CustomDialer, o.Timeout = a, keepTime

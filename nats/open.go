@@ -28,17 +28,17 @@ const DefaultBucket = "highlander"
 // elect a new leader, which takes up to 9 s.
 const DefaultTTL = 18 * time.Second
 
-// New returns a cluster that connects with these options, such as
-// nats.GetDefaultOptions() with a Url. It does not use a connection of the program, as
-// package nats does not tell enough about one that breaks. Nothing is connected to
-// before the first call. Timeout limits only the dial. With a Dialer or CustomDialer it also limits the
-// login.
+// New returns a cluster that connects with the given options, such as nats.GetDefaultOptions() with a Url. It
+// does not use one of the program's connections, because package nats reports too little when a connection
+// breaks. The cluster does not connect before the first call. Timeout normally limits only the dial. If
+// Dialer, CustomDialer or AllowMultipathTCP is set, Timeout also limits the login.
 //
 // The options may be the Opts of the program's connection. The cluster calls the callbacks that a login
-// needs, such as UserJWT, but no handler of events, such as ClosedCB or AsyncErrorCB.
+// needs, such as UserJWT, but not the event handlers, such as ClosedCB or AsyncErrorCB.
 //
-// The bucket has the leases; other buckets are other clusters. Its name is DefaultBucket if
-// empty. If there is no such bucket, it is made as described, with a history of 1.
+// The leases are stored in the given bucket, or in DefaultBucket if its name is empty. Nodes that use
+// different buckets form different clusters. A missing bucket is created with the given configuration and a
+// history of 1.
 func New(client nats.Options, bucket jetstream.KeyValueConfig, opts ...store.Option) (*store.Cluster, error) {
 	return open(&dialer{options: client}, bucket, store.Options{}.With(opts...))
 }
@@ -131,8 +131,9 @@ func open(d *dialer, bucket jetstream.KeyValueConfig, o store.Options) (*store.C
 	return store.New(s, o)
 }
 
-// removeHandlers keeps the events of the cluster's connections from the program. The cluster replaces its
-// connection after every fault, and many programs exit when a connection closes.
+// removeHandlers removes the program's event handlers, so that they are not called for the cluster's
+// connections. The cluster replaces its connection after every fault, and many programs exit when a
+// connection closes.
 func removeHandlers(o *nats.Options) {
 	o.ConnectedCB, o.DisconnectedCB, o.DisconnectedErrCB, o.ClosedCB = nil, nil, nil, nil
 	o.ReconnectedCB, o.ReconnectErrCB, o.ReconnectToServerCB, o.CustomReconnectDelayCB = nil, nil, nil, nil

@@ -40,15 +40,16 @@ const (
 	// Those who wait take the lock shared, or each could take the other for the living process.
 	isFree = `select case when pg_try_advisory_lock_shared($1) then pg_advisory_unlock_shared($1) else false end`
 
-	// A long statement holds back VACUUM, so a wait lasts at most 3 s. It also ends before the server would
-	// log it as a slow statement or a lock wait. Below a threshold of 250 ms, that would take too many
-	// statements, and the longest wait is logged least often.
+	// prepareWait sets how long one wait for the lock lasts. A long statement holds back VACUUM, so the limit
+	// is 3 s. The wait also ends before the server would log it as a slow statement or a lock wait. If the
+	// threshold for such logging is below 250 ms, staying under it would take too many statements. The wait
+	// then lasts the full 3 s, so that it is logged as seldom as possible.
 	prepareWait = `select set_config('lock_timeout', (case when ms < 250 then 3000 else least(0.8 * ms, 3000) end)::int::text, false)
 from (select 1000 * extract(epoch from least(nullif(current_setting('log_min_duration_statement'), '-1')::interval,
 	case when current_setting('log_lock_waits')::bool then current_setting('deadlock_timeout')::interval end)) as ms) threshold`
 
-	// The time-out is caught, or the server would log an error each time. The lock is a setting, or
-	// pg_stat_statements would keep an entry for each process.
+	// awaitFree catches its time-out, because the server would otherwise log an error each time. It reads the
+	// lock's key from a setting, because pg_stat_statements would otherwise keep an entry for each process.
 	awaitFree = `do $$ begin
 	perform pg_advisory_lock_shared(current_setting('highlander.lock')::bigint);
 	perform pg_advisory_unlock_shared(current_setting('highlander.lock')::bigint);
@@ -211,7 +212,8 @@ func (s *postgresStore) AwaitDeath(ctx context.Context, process string) error {
 	}
 	s.awaiting.release(c)
 
-	// The node would ask again after each renewal, and cost the server a login and a logged error.
+	// If the role lacks a privilege, block instead of returning. The node would otherwise ask again after
+	// each renewal, and each time cost the server a login and a logged error.
 	if sqlState(err) == codeInsufficientPrivilege {
 		s.table.log.Info("this node may not prove the death of other processes, so a take-over can take a TTL", "reason", explain(err))
 		<-ctx.Done()

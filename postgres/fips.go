@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// recoverFIPS is deferred around a call of pgx that may use MD5, which panics in FIPS 140-only mode. In that mode,
-// it turns the panic into an error.
+// recoverFIPS turns a panic into an error in FIPS 140-only mode. Defer it around any call of pgx that may use
+// MD5, because MD5 panics in that mode.
 func recoverFIPS(err *error, remedy string) {
 	if !fips140.Enforced() {
 		return

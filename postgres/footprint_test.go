@@ -98,7 +98,7 @@ func TestWaitForADeathEndsBeforeTheServerLogsIt(t *testing.T) {
 		{"100ms", "on", "1s", "3s"},
 		{"0", "off", "1s", "3s"},
 	} {
-		// A function that precedes pg_catalog in the search path tells the time-out of the wait.
+		// Shadow the lock function of pg_catalog with a function that reports lock_timeout in its error.
 		schema := strings.ReplaceAll(newSchema(), " ", "")
 		adminExec(t, server, "create schema "+schema+"; create function "+schema+`.pg_advisory_lock_shared(bigint) returns void
 			language plpgsql as $$ begin raise 'waits for %', current_setting('lock_timeout'); end $$`)

@@ -19,10 +19,12 @@ import (
 
 // A step of a login that takes longer than its patience goes on, and a second login begins beside it.
 const (
-	// firstReplyPatience is for a proxy that accepts a connection and has no server for it.
+	// firstReplyPatience applies until the server first replies. It is short, because a proxy may accept a
+	// connection although it has no server behind it.
 	firstReplyPatience = 2*time.Second - redial.Prompt
 
-	// authenticationPatience applies once the server has begun to authenticate. It is only slow then.
+	// authenticationPatience applies once the server has begun to authenticate. It is long, because a delay
+	// then means only that the server is slow.
 	authenticationPatience = 15 * time.Second
 
 	// statementPatience is for a pooler that sends the first statement to a server that is gone. Such a
@@ -118,7 +120,8 @@ func reportProgress(config *pgx.ConnConfig, progress *redial.Progress) {
 		return conn, err
 	}
 
-	// The server has also answered if it has agreed to TLS, whose handshake takes long in an overload.
+	// Agreeing to TLS counts as the server's first reply, because the TLS handshake is slow on an overloaded
+	// server.
 	afterConnect := config.AfterNetConnect
 	config.AfterNetConnect = func(ctx context.Context, c *pgconn.Config, conn net.Conn) (net.Conn, error) {
 		if _, isTLS := conn.(*tls.Conn); isTLS && c.SSLNegotiation != "direct" {

@@ -26,7 +26,7 @@ func (p prober) Credential(ctx context.Context) (passwords string) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, sqlstore.LoginTimeout)
 	defer cancel()
-	hosts, _ := p.connector.config(ctx) // the login reports an error
+	hosts, _ := p.connector.config(ctx) // on an error, the login fails too and reports it
 	for _, host := range hosts {
 		passwords += host.User + ":" + host.Password + "\n"
 	}

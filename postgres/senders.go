@@ -28,9 +28,12 @@ const writerMemory = time.Minute
 const maxCheckDelay = time.Second
 
 const (
-	// A login may have its rights only through SET ROLE. That is known only of this node's own login. With
-	// hundreds of backends, this is three times as fast as pg_stat_activity. It avoids session_user, which fails
-	// once the login has been dropped.
+	// listWriters lists the process IDs of the backends whose login may update the table. A login may get
+	// that right only through SET ROLE, but the current role is known only for this node's own login. So the
+	// query checks current_user for backends with that login, and the login itself for all others.
+	//
+	// With hundreds of backends, the query is three times as fast as reading pg_stat_activity. It avoids
+	// session_user, which fails once the login has been dropped.
 	listWriters = `select array_agg(pg_stat_get_backend_pid(id)) as pids from pg_stat_get_backend_idset() id
 where has_any_column_privilege(case pg_stat_get_backend_userid(id)
 	when (select usesysid from pg_stat_get_activity(pg_backend_pid())) then (select to_regrole(quote_ident(current_user)))
@@ -58,7 +61,8 @@ type inbox struct {
 	changes []change
 	writers map[uint32]time.Time // until when each process ID counts as a writer's
 
-	// hidesWriters is set once the server has refused listWriters. The rows then confirm every change.
+	// hidesWriters is set once the server has refused listWriters. Changes from unknown senders are then
+	// always checked against the table's rows.
 	hidesWriters bool
 
 	// dueAt is zero unless the check of an unknown sender is put off. In a deploy, each new node would cost

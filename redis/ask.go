@@ -30,8 +30,9 @@ type location struct {
 	login     credentials // that it has accepted
 }
 
-// dialHost returns a client for questions to a host. It is closed by hangUp. The end of ctx
-// interrupts a request. Its timeouts are doubled for each earlier timeout, up to twice.
+// dialHost returns a client for querying one host, and a function that closes the client. The end of ctx
+// interrupts a running request. The client's timeouts are doubled for each earlier timeout, but at most
+// twice.
 func (l *locator) dialHost(ctx context.Context, host string, login credentials, timeouts int) (client *redis.Client, hangUp func()) {
 	o := l.options(host, login)
 	o.DB, o.MinIdleConns = 0, 0 // a Sentinel has no databases

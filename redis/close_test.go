@@ -30,7 +30,8 @@ func (c *closeCounter) Printf(_ context.Context, format string, args ...any) {
 	}
 }
 
-// The line needs a race, so the stores are closed at many moments of their search, login and writes.
+// go-redis logs only if Close races with a request. So the test closes stores at many different moments of
+// their search, login and writes.
 func TestCloseMakesTheClientLogNothing(t *testing.T) {
 	redis.SetDrainTime(t, patience)
 	server := startServer(t)

@@ -68,8 +68,8 @@ func (fullHook) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 
 type dialer = func(ctx context.Context, network, addr string) (net.Conn, error)
 
-// closingWith returns a dialer whose connections are closed when life ends. That interrupts a request. Closing the
-// client would do so too, but makes go-redis log a line.
+// closingWith returns a dialer whose connections are closed when life ends, which interrupts a running
+// request. Closing the client would also interrupt the request, but go-redis would then log a line.
 func closingWith(life context.Context, dial dialer) dialer {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := dial(ctx, network, addr)

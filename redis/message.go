@@ -57,8 +57,8 @@ func (m message) isSigned(secret, channel string) bool {
 	return canVerify && subtle.ConstantTimeCompare([]byte(m.signature), []byte(keyed(keyed(channel+"\n"+m.signed)))) == 1
 }
 
-// believe returns those records of the first message that a writer has stored. It leaves out a record that may be
-// genuine only if that has been written again, and so has a further message.
+// believe returns the records of the batch's first message, leaving out any that may be forged. It drops a
+// genuine record only if that record has been overwritten since, in which case a later message reports it.
 //
 // One read checks all unsigned messages of the batch. With a round trip for each, a distant node would fall behind
 // the writers, and see its own renewals too late.

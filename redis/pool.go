@@ -28,12 +28,12 @@ var drainTime = 250 * time.Millisecond
 // pool is a client for the primary.
 type pool struct {
 	redis.UniversalClient
-	timeout   time.Duration // after which the server counts as silent
+	timeout   time.Duration // how long the server may take before it counts as silent
 	pending   atomic.Int64  // counts the requests that have not ended, even if their callers have returned
 	answers   atomic.Int64  // counts the requests that have succeeded
-	silent    atomic.Bool   // the server has not answered in time since the last of them
-	isMixed   atomic.Bool   // it has reached two servers, so any of its connections may lead to a former primary
-	isRetired atomic.Bool   // it gets no new subscription, and is closed with the last one
+	silent    atomic.Bool   // the server has been too slow to answer since the last successful request
+	isMixed   atomic.Bool   // the pool has reached two servers, so any connection may lead to a former primary
+	isRetired atomic.Bool   // the pool gets no new subscription, and source.release closes it
 
 	// These are zero for a client of the program.
 	addr  string
@@ -69,7 +69,7 @@ func (p *pool) request(ctx context.Context, do func(context.Context) error) erro
 	p.pending.Add(1)
 	return call(ctx, func() error {
 		defer p.pending.Add(-1)
-		if ctx.Err() != nil { // drain may have returned already
+		if ctx.Err() != nil { // do not send: drain may already have returned
 			return context.Cause(ctx)
 		}
 		sending := ctx
@@ -107,8 +107,9 @@ func (p *pool) ping(ctx context.Context, hash string) error {
 // closeOutdated closes the idle connections of a program's client that may lead to a former primary. A new
 // subscription always dials, but reads and writes would stay on those connections.
 //
-// After a mere stall it closes only the few connections that the node would use next, because the program would
-// have to log in to a slow server again. Clients of Sentinel and Redis Cluster follow a fail-over by themselves.
+// If the server has only stalled, closeOutdated closes just the few connections that the node would use next.
+// Closing all of them would make the program log in again to a slow server. It leaves clients of Sentinel and
+// Redis Cluster alone, because they follow a fail-over by themselves.
 func (p *pool) closeOutdated(ctx context.Context, hash string) {
 	client, ok := p.UniversalClient.(*redis.Client)
 	if !ok || !p.isProgramClient() || (programClient{p}).usesSentinel() {
@@ -126,7 +127,7 @@ func (p *pool) closeOutdated(ctx context.Context, hash string) {
 	var closing sync.WaitGroup
 	for range count {
 		closing.Go(func() {
-			_ = call(ctx, func() error { // a silent connection has left the pool, too
+			_ = call(ctx, func() error { // even if the call times out, its connection has left the pool
 				conn := client.EphemeralConn()
 				conn.HLen(ctx, hash) // the first command takes a connection
 				return conn.Close()

@@ -37,12 +37,13 @@ func (s *redisStore) Server() string {
 // Credential implements [hooks.Prober].
 func (s *redisStore) Credential(ctx context.Context) (password string) {
 	if read := s.source.standalone().CredentialsProviderContext; read != nil {
-		_, password, _ = read(ctx) // the login reports an error
+		_, password, _ = read(ctx) // on an error, the login fails too and reports it
 	}
 	return password
 }
 
-// Probe implements [hooks.Prober]. A subscription and its pool cost two logins, so it opens those only for a move.
+// Probe implements [hooks.Prober]. A subscription and its pool cost two logins, so Probe opens them only if
+// the node moves to the new primary.
 func (s *redisStore) Probe(ctx context.Context, moveTo func(hooks.Answer) bool) error {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -62,7 +63,8 @@ func (s *redisStore) Probe(ctx context.Context, moveTo func(hooks.Answer) bool) 
 	})
 }
 
-// identify asks with a client of its own, because a pool would use an old connection.
+// identify asks the server for its run id and its sessions. It creates a new client, because the pool would
+// reuse an old connection.
 func (s *redisStore) identify(ctx context.Context, progress *redial.Progress) (hooks.Answer, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -17,8 +17,8 @@ import (
 // loginPatience is how long a node waits for a step of a login before it begins another login.
 const loginPatience = 1250 * time.Millisecond
 
-// maxBacklog is how many messages can wait for a Watch, and so be verified with one read. Further messages wait
-// in the socket.
+// maxBacklog is how many messages can be queued for a Watch, which verifies all of them with one read.
+// Further messages wait in the socket.
 const maxBacklog = 256
 
 // subscription is a connection that receives the changes. It can outlast a Watch.
@@ -110,7 +110,8 @@ func (s *redisStore) keep(sub *subscription) {
 		if err := sub.awaitConfirmation(ctx); err != nil {
 			return markCause(err)
 		}
-		// The ping logs in if the pool's only connection is still busy, and the server may refuse that.
+		// If the pool's only connection is still busy, the ping needs a new login. The server may refuse that
+		// login, which is no reason to give up the subscription.
 		if err := sub.pool.ping(ctx, s.hash); !isFull(err) && !isClosed(err) && !redis.IsAuthError(err) {
 			return markCause(err)
 		}

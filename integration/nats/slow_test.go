@@ -95,7 +95,7 @@ func TestHangCostsFewLogins(t *testing.T) {
 
 func TestDistantServer(t *testing.T) {
 	suite.NeedSoak(t)
-	forEachWay(t, func(t *testing.T, s slowserver.Server) { s.TestDistant(t, 2) }) // the first could have reached a hung member
+	forEachWay(t, func(t *testing.T, s slowserver.Server) { s.TestDistant(t, 2) }) // two logins, because the first might have reached a hung member
 }
 
 func TestStatusGetsPastAHungMemberBehindABalancer(t *testing.T) {

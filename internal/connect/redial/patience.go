@@ -7,9 +7,9 @@ import (
 	"highlander/internal/hooks"
 )
 
-// An address that accepts a dial and then is silent is either a slow server, which every further login slows
-// down more, or a proxy whose server is gone, where only a new connection helps. These are the times for which
-// a node waits before it tries a new connection.
+// An address may accept a dial and then stay silent. It may be a slow server, and each further login would
+// slow that server down more. Or it may be a proxy whose server is gone, and then only a new connection
+// helps. These constants say how long a node waits before it tries a new connection.
 //
 // Attempts are checked every [Interval], so each value is a little less than the time between two attempts.
 const (
@@ -19,7 +19,8 @@ const (
 )
 
 // MayRepeatHandshake reports whether the node of ctx may repeat a handshake that began at the given time. It
-// lets standbys be late, so it is only for servers that cannot have a former primary.
+// makes standbys wait several seconds, so use it only for servers that cannot leave a writable former
+// primary.
 func MayRepeatHandshake(ctx context.Context, began time.Time) bool {
 	patience := urgentPatience
 	if hooks.IsResting(ctx) {

@@ -17,7 +17,7 @@ import (
 
 var errDenied = servererr.Deny(errors.New("wrong password"))
 
-// scene is a holder whose connections are the names of their servers.
+// scene simulates the store of a holder. Each connection is a string, the name of its server.
 type scene struct {
 	*redial.Primary[string]
 	t     *testing.T
@@ -78,7 +78,7 @@ func (s *scene) wantClosed(want ...string) {
 	})
 }
 
-// queue is a pooler that admits each login, and has no place for it before free ends.
+// queue simulates a pooler that accepts each login, but has no server connection for it until free is done.
 func queue(free context.Context) func(context.Context) (string, error) {
 	return func(ctx context.Context) (string, error) {
 		var running sync.WaitGroup
@@ -96,7 +96,7 @@ func queue(free context.Context) func(context.Context) (string, error) {
 
 // Rule Keep.
 func TestNodeGoesOnWithWhicheverConnectionAnswersFirst(t *testing.T) {
-	const rest = 2500 * time.Millisecond // of a stall after the time-out
+	const rest = 2500 * time.Millisecond // how long the stall continues after the time-out
 	for name, login := range map[string]func(context.Context) (string, error){
 		"a slow login":        outcome{after: rest + 2*time.Second}.login,
 		"a held login":        outcome{after: time.Hour}.login,

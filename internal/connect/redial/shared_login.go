@@ -12,13 +12,14 @@ const (
 	unclaimedErrorTime = time.Second
 )
 
-// SharedLogin runs one login at a time, which outlasts its caller. If a login ended with its caller's context,
-// each time-out would repeat it, and on a slow server none might ever finish.
+// SharedLogin runs one login at a time, and lets the login continue after its caller has given up. If a login
+// ended with its caller's context, each time-out would restart it, and on a slow server it might never
+// finish.
 type SharedLogin[C any] struct {
 	login   func(context.Context) (C, error)
 	discard func(C)
 	running sync.WaitGroup
-	turn    sync.Mutex // a cancelled login may not have returned yet
+	turn    sync.Mutex // held during a login, because a cancelled login may still be running
 
 	mu   sync.Mutex
 	last *pendingLogin[C] // nil before the first login

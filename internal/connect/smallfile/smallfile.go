@@ -27,8 +27,9 @@ const byteOrderMark = "\ufeff"
 
 var errNotRegular = errors.New("it is not a regular file")
 
-// Locate returns the path at which a file is to be read. The command replaces it at its start, so
-// that relative paths follow a deploy. In other programs they follow the working directory.
+// Locate returns the path at which to read a file. The highlander command replaces this function when it
+// starts, so that relative paths keep working after a deploy. In other programs, they are relative to the
+// working directory.
 var Locate = func(path string) string { return path }
 
 // Read returns the text of a file in UTF-8. A path may begin with "~/". Errors are of type

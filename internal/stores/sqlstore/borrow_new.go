@@ -13,10 +13,11 @@ const idleAttempts = 2
 // BorrowNew is like [Borrow], but makes the pool open a connection, and leaves its idle connections alone. The
 // result is still an old connection if the program keeps its pool full, or if the driver has a pool of its own.
 //
-// database/sql has no call for that. Taking all idle connections first is too slow for a lease, because pgx pings
-// each of them. Closing them would make the program log in again, on a server that may be overloaded. But the pool
-// does dial once idleAttempts have failed with [driver.ErrBadConn], so BorrowNew makes those attempts fail. The
-// number is not documented: the tests of BorrowNew fail if a release of Go changes it.
+// database/sql has no call that forces a dial. Taking all idle connections first is too slow for a lease,
+// because pgx pings each of them. Closing them would make the program log in again, on a server that may be
+// overloaded. But the pool does dial after idleAttempts attempts have failed with [driver.ErrBadConn], so
+// BorrowNew makes those attempts fail. That number is not documented, so the tests of BorrowNew fail if a
+// release of Go changes it.
 func BorrowNew(ctx context.Context, db *sql.DB) (*sql.Conn, error) {
 	if needsPlace(db) {
 		idle, err := db.Conn(ctx)
@@ -34,8 +35,9 @@ func needsPlace(db *sql.DB) bool {
 	return stats.Idle > 0 && stats.MaxOpenConnections > 0 && stats.OpenConnections >= stats.MaxOpenConnections
 }
 
-// skipIdle is a context for one call of [sql.DB.Conn], which checks its context before each attempt. It seems to
-// have ended with driver.ErrBadConn for the first idleAttempts checks. The driver sees only the state after those.
+// skipIdle is a context that makes one call of [sql.DB.Conn] skip the idle connections. Conn checks its
+// context before each attempt, and for the first idleAttempts checks, skipIdle pretends to have ended with
+// driver.ErrBadConn. The driver is called only after those checks, so it sees the state of the real context.
 type skipIdle struct {
 	context.Context
 	checks atomic.Int64

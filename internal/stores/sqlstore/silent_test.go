@@ -53,11 +53,11 @@ func (n *movingName) dialSilence(ctx context.Context) {
 		trace.ConnectStart("tcp", "127.0.0.1:5432")
 		defer trace.ConnectDone("tcp", "127.0.0.1:5432", os.ErrDeadlineExceeded)
 	}
-	retry.Sleep(ctx, 127*time.Second) // as on Linux
+	retry.Sleep(ctx, 127*time.Second) // the time after which Linux gives up a dial
 	time.Sleep(time.Millisecond)      // a cancellation does not take effect at once
 }
 
-// startCallers runs a program whose requests have deadlines, and hold a connection for 100 ms.
+// startCallers simulates a program. Each of its requests has a deadline, and holds a connection for 100 ms.
 func startCallers(t *testing.T, db *sql.DB, callers int) {
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
