@@ -55,14 +55,14 @@ type embeddedNode struct {
 	start   time.Time
 	machine int
 	isIdle  bool
-	end     func(since time.Duration) // frees its port and its folder; only the first call counts
+	end     func(since time.Duration, hasCrashed bool) // frees its port and its folder; only the first call counts
 }
 
 // ProcessStart returns the time that highlander.WithPriorityNewest uses.
 func (n *embeddedNode) ProcessStart() time.Time { return n.start }
 
 func (n *embeddedNode) Close() error {
-	defer n.end(now())
+	defer n.end(now(), false)
 	return n.Cluster.Close()
 }
 
@@ -114,9 +114,9 @@ func (e *embedded) joinOn(ctx context.Context, machine int, name string) (_ node
 	folder, leaveFolder := e.folders.take(owner{machine, name}, e.usersPerFolder())
 	n := &embeddedNode{machine: machine, isIdle: name == idleName}
 	var ended sync.Once
-	n.end = func(since time.Duration) {
+	n.end = func(since time.Duration, hasCrashed bool) {
 		ended.Do(func() {
-			leaveFolder()
+			leaveFolder(hasCrashed)
 			_ = port.Close() // it returns no error
 			e.recordChange(machine, since)
 			e.mu.Lock()
@@ -133,7 +133,7 @@ func (e *embedded) joinOn(ctx context.Context, machine int, name string) (_ node
 		if ctx.Err() == nil {
 			panic(err) // the story has an invalid name, or the disk has failed
 		}
-		n.end(launched)
+		n.end(launched, false)
 		return nil, nil
 	}
 
@@ -142,7 +142,7 @@ func (e *embedded) joinOn(ctx context.Context, machine int, name string) (_ node
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.nodes = append(e.nodes, n)
-	return n, func() { n.end(now()) }
+	return n, func() { n.end(now(), true) }
 }
 
 // recordChange records that a node has just finished joining or ending.

@@ -47,7 +47,7 @@ func newFolders(t *testing.T) *folders {
 // take returns a link to the owner's first folder that has fewer than maxUsers processes, or to a new folder.
 // maxUsers must be at most two, or the order in which the processes get the lock would be unknown. After a call
 // of leave, writes to path do not reach the folder.
-func (f *folders) take(o owner, maxUsers int) (path string, leave func()) {
+func (f *folders) take(o owner, maxUsers int) (path string, leave func(hasCrashed bool)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	i := slices.IndexFunc(f.of[o], func(d *folder) bool { return len(d.links) < maxUsers })
@@ -58,7 +58,7 @@ func (f *folders) take(o owner, maxUsers int) (path string, leave func()) {
 	d, link := f.of[o][i], f.newPath()
 	d.links = append(d.links, link)
 	f.check(errors.Join(os.MkdirAll(d.path, 0o700), os.Symlink(d.path, link)))
-	return link, func() { f.leave(d, link) }
+	return link, func(hasCrashed bool) { f.leave(d, link, hasCrashed) }
 }
 
 // losesOneInRestart reports whether a folder that is in use would be left unused if all processes restarted.
@@ -78,12 +78,13 @@ func (f *folders) losesOneInRestart(maxUsers int) bool {
 	return false
 }
 
-// leave removes the link of a process, and drops its lock.
-func (f *folders) leave(d *folder, link string) {
+// leave removes the link of a process. After a crash, it also drops the process's lock. A process that has shut
+// down has released the lock itself, and another process may have taken it since.
+func (f *folders) leave(d *folder, link string, hasCrashed bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.check(os.Remove(link))
-	if link == d.links[0] {
+	if hasCrashed && link == d.links[0] {
 		// With NoFolders, there is no lock file.
 		if err := os.Remove(filepath.Join(d.path, "highlander.lock")); !errors.Is(err, fs.ErrNotExist) {
 			f.check(err)

@@ -6,14 +6,15 @@ import (
 )
 
 // deadRestingNodes returns the processes that have died in a rest, and that the cluster may have listed
-// during a span. Another process must watch such a session for its rest and a TTL to expire it.
+// during a span. Another process must watch such a session for its rest and a TTL to expire it. If that
+// process rests too, it then waits for its turn, which takes up to an eighth of the TTL.
 func (e *evidence) deadRestingNodes(during Span) []*Process {
 	return filter(e.Processes, func(p *Process) bool {
 		return slices.ContainsFunc(e.Rests, func(r Rest) bool {
 			if wasLastRest := r.Node == p.Node && r.extended(noticeTime).overlaps(Span{p.Stopping, p.To}); !wasLastRest {
 				return false
 			}
-			left, ok := e.sessionLeftBy(p, r.length())
+			left, ok := e.sessionLeftBy(p, r.length()+e.cluster.ttl()/8)
 			return ok && left.overlaps(during)
 		})
 	})

@@ -3,6 +3,8 @@ package story
 import (
 	"slices"
 	"time"
+
+	"highlander"
 )
 
 // attemptsByTick groups the runs of a job. The groups are in the order of their first attempts.
@@ -89,7 +91,8 @@ func (e *evidence) endsAtTakeOver(p *Process, tick time.Duration) bool {
 }
 
 // mayBeLostToEdit reports whether the command of a line changed while a tick was being started: another
-// line of the old version has started it, or an outage has kept its save from being confirmed.
+// line of the old version has started it, an outage has kept its save from being confirmed, or the holder has
+// handed the crontab over in the middle of the edit.
 func (e *evidence) mayBeLostToEdit(line Line, tick time.Duration) bool {
 	if !line.Edited {
 		return false
@@ -108,7 +111,20 @@ func (e *evidence) mayBeLostToEdit(line Line, tick time.Duration) bool {
 		return r.Tick == tick && r.CrontabVersion != 0 && (isOld || r.Process.Stopping <= tick+noticeTime)
 	}
 	saving := func(o *Outage) bool { return o.overlaps(Span{tick, tick + noticeTime}) }
-	return slices.ContainsFunc(e.Runs, startedByOld) || slices.ContainsFunc(e.Outages, saving)
+	return slices.ContainsFunc(e.Runs, startedByOld) || slices.ContainsFunc(e.Outages, saving) || e.movedDuringEdit(tick)
+}
+
+// movedDuringEdit reports whether an edit and a change of the crontab's holder both fell on a tick.
+// The old holder may have removed the old line and not added the new one, which then counts as an added line.
+func (e *evidence) movedDuringEdit(tick time.Duration) bool {
+	around := Span{tick - noticeTime, tick + noticeTime}
+	return slices.ContainsFunc(e.Snapshots, func(s Snapshot) bool {
+		return slices.ContainsFunc(s.Status(crontabName).History, func(end highlander.LeaseEnd) bool {
+			isEdit := func(c Copy) bool { return around.contains(c.From) }
+			wasEdited := func(p *Process) bool { return p.Node == end.Node && slices.ContainsFunc(p.Copies, isEdit) }
+			return around.contains(end.Time.Sub(epoch)) && slices.ContainsFunc(e.Processes, wasEdited)
+		})
+	})
 }
 
 // pausesOf returns the spans from the return of each pause of an id to the start of the next resume.

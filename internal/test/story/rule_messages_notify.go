@@ -75,7 +75,7 @@ func (c messagesRule) checkNoCallIsLost(calls, messages []*Message) {
 	for _, m := range messages {
 		// A later call is the message itself or its recovery; an earlier one may still stand.
 		isHeard := len(calls) > 0 && last(calls).At >= m.At || endsOpen(calls) || endsOpen(filter(calls, isOfID))
-		if !m.IsRecovery && !isHeard && m.At < settled.From && !c.mayDieWithItsNode(m) && !c.mayBeFalseAlarm(m) {
+		if !m.IsRecovery && !isHeard && m.At < settled.From && !c.mayDieWithItsNode(m) && !c.mayBeFalseAlarm(m) && !c.mayLackReporter(m) {
 			c.failf(m.ID, m.At, "--notify never hears of %q", m.Kind)
 		}
 	}
@@ -148,6 +148,18 @@ func (c messagesRule) mayDieWithItsNode(m *Message) bool {
 		return true
 	}
 	return c.mayBeUnsaved(m) && (m.IsImmediate || m.Process.Stopping != Never)
+}
+
+// mayLackReporter reports whether m is about a failed run that was followed by a success while a dead node may
+// still have held the reporter lease. The next reporter then finds no problem: see docs/caveats.md.
+func (c messagesRule) mayLackReporter(m *Message) bool {
+	return m.Kind == problems.RunFailed && c.cluster.isServer() && slices.ContainsFunc(c.Processes, func(p *Process) bool {
+		left, ok := c.sessionLeftBy(p, 0)
+		hasSucceeded := func(r *Run) bool {
+			return r.Ending == Returned && r.Tick > m.Failure.Tick.Sub(epoch) && left.contains(r.To)
+		}
+		return ok && left.contains(m.At) && slices.ContainsFunc(c.runs[m.ID], hasSucceeded)
+	})
 }
 
 // isRelapse reports whether the recovery from the last call may still wait at t.

@@ -52,7 +52,7 @@ func (c sickRule) check() {
 
 // mayTieWithSickHost reports whether a spread id went to the sick host because its holder shut down soon after
 // spreading had moved the id to that holder. The node that gave the id up still goes last then, so it ties with
-// the sick host: see docs/reference/placement.md.
+// the sick host: see docs/reference/placement.md. So do all sound nodes if each of them has given the id up.
 func (c sickRule) mayTieWithSickHost(id string) bool {
 	leases := slices.CompactFunc(slices.Clone(c.runs[id]), func(a, b *Run) bool { return a.Token == b.Token })
 	for i := 1; i < len(leases); i++ {
@@ -62,7 +62,21 @@ func (c sickRule) mayTieWithSickHost(id string) bool {
 			return true
 		}
 	}
-	return false
+	return slices.ContainsFunc(leases, c.wasGivenUpByAllSoundNodes)
+}
+
+// wasGivenUpByAllSoundNodes reports whether r got its lease on the sick host while all other nodes still went last
+// for its id, because spreading had just moved the id away from each of them.
+func (c sickRule) wasGivenUpByAllSoundNodes(r *Run) bool {
+	recently := Span{r.LeaseSince - goLastTime, r.LeaseSince}
+	couldTakeIt := func(p *Process) bool {
+		goesLast := slices.ContainsFunc(c.runs[r.ID], func(earlier *Run) bool {
+			return earlier.Process == p && earlier.Cause == highlander.ErrMoved && recently.contains(earlier.To)
+		})
+		return p.Host != c.Sickness.Host && p.contains(r.LeaseSince) && !goesLast
+	}
+	wasSick := len(c.Sickness.Cuts) > 1 && r.LeaseSince > c.Sickness.Cuts[1].From
+	return wasSick && r.Process.Host == c.Sickness.Host && !slices.ContainsFunc(c.Processes, couldTakeIt)
 }
 
 // settledAt returns the time from which the rule applies: a minute after the first cut or the start of the
