@@ -24,9 +24,11 @@ func (c sickRule) check() {
 		return
 	}
 
+	lateTimeOut := c.firstConflictAtReturn(settled)
 	for _, r := range c.Runs {
 		switch {
 		case c.mayTieWithSickHost(r.ID):
+		case r.Process.Host != c.Sickness.Host && r.Cause == highlander.ErrConflict && lateTimeOut.contains(r.Told):
 		case r.Process.Host == c.Sickness.Host && r.overlaps(settled):
 			c.failf(r.ID, max(r.From, settled.From), "it runs on the sick host, which should be avoided from %s", clock(settled.From))
 		case settled.contains(r.Told) && r.Cause != highlander.ErrShutdown && r.Cause != highlander.ErrMoved:
@@ -48,6 +50,23 @@ func (c sickRule) check() {
 			c.checkTicks(line.Job, settled)
 		}
 	}
+}
+
+// firstConflictAtReturn returns the first moment after a cut in which a holder loses a conflict, or an empty span.
+// Without a quorum, the oldest host returns as the coordinator, and its time-out of a holder can expire just
+// before that holder has reconnected: see the known limits in docs/design/embedded-protocol.md. That takes a
+// coincidence, so only the first such moment of a story is accepted.
+func (c sickRule) firstConflictAtReturn(settled Span) Span {
+	if c.cluster.NoQuorum && c.Sickness.Host == hosts[0] {
+		for _, cut := range c.Sickness.Cuts {
+			returning := Span{cut.To, cut.To + noticeTime}
+			isStopped := func(r *Run) bool { return r.Cause == highlander.ErrConflict && returning.contains(r.Told) }
+			if settled.overlaps(returning) && slices.ContainsFunc(c.Runs, isStopped) {
+				return returning
+			}
+		}
+	}
+	return Span{}
 }
 
 // mayTieWithSickHost reports whether a spread id went to the sick host because its holder shut down soon after
