@@ -408,3 +408,20 @@ func TestLongIntervalDoesNotProlongAShortFailure(t *testing.T) {
 		w.expectStarts("x@01:00/a")
 	})
 }
+
+func TestSlowCheckCostsAQueueAtMostATenthOfItsTime(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a := host{takes: 500 * time.Millisecond}
+		w.maxRuns = 2
+		var jobs []Job
+		for i := range 100 {
+			jobs = append(jobs, hourly(fmt.Sprint("job", i), 1100*time.Millisecond))
+		}
+		w.until("59m")
+		w.serveSet("a", a.config(), jobs...)
+		w.until("1h1m")
+		if len(w.starts) != len(jobs) {
+			t.Errorf("only %d runs have started within a minute", len(w.starts))
+		}
+	})
+}

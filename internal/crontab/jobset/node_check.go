@@ -13,11 +13,14 @@ import (
 
 const (
 	// A successful check is reused for the runs that were already due when it ended. Its result expires after
-	// checkValidity. It expires earlier if no run starts for maxStartGap, or for the duration of the check if
-	// that is longer. So a burst of runs shares one check, but a run that was queued behind a long run gets a
-	// new check.
+	// checkValidity, or earlier if no run starts for maxStartGap. So a burst of runs shares one check, but a run
+	// that was queued behind a long run gets a new check.
 	maxStartGap   = time.Second
 	checkValidity = 10 * time.Second
+
+	// Both limits are at least reusePerCheckTime times the duration of the check, so that a slow check takes
+	// at most a tenth of the time in which a queue of runs is worked off.
+	reusePerCheckTime = 10
 
 	// checkGrace is how long the check must keep failing before the crontab moves.
 	checkGrace = 5 * time.Second
@@ -51,6 +54,12 @@ type checkPass struct {
 
 func newPass(took time.Duration) *checkPass { return &checkPass{time.Now(), took, time.Now()} }
 
+// covers reports whether an attempt that became due at the given time may start without another check.
+func (p *checkPass) covers(due time.Time) bool {
+	least := reusePerCheckTime * p.took
+	return !p.at.Before(due) && time.Since(p.at) < max(checkValidity, least) && time.Since(p.usedAt) < max(maxStartGap, least)
+}
+
 // passesFor reports whether an attempt may start. due is when the attempt became due, or zero for @reboot.
 func (c *nodeCheck) passesFor(due time.Time) bool {
 	defer c.lock()()
@@ -59,8 +68,7 @@ func (c *nodeCheck) passesFor(due time.Time) bool {
 		c.hasPassedLater.Store(false)
 	}
 
-	pass := c.lastPass.Load()
-	if pass != nil && !pass.at.Before(due) && time.Since(pass.at) < checkValidity && time.Since(pass.usedAt) < max(maxStartGap, pass.took) {
+	if pass := c.lastPass.Load(); pass != nil && pass.covers(due) {
 		pass.usedAt = time.Now()
 		return true
 	}
