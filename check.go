@@ -98,7 +98,8 @@ type Eligibility struct {
 	Check func(ctx context.Context) error
 
 	// Interval is the time from the end of one check to the next;
-	// DefaultEligibilityInterval if zero.
+	// DefaultEligibilityInterval if zero. A node that has just given up a job
+	// because of a failed check repeats the check sooner at first.
 	Interval time.Duration
 
 	// Timeout is how long one check may take; DefaultEligibilityTimeout if zero.

@@ -15,13 +15,20 @@ const checkErrorInterval = time.Minute
 
 // ineligible returns the state that stays out of the queue until the eligibility check passes, and meanwhile
 // says why in the node's hint. err is the last result of the check.
-func (l *life) ineligible(err error) step {
+//
+// hasLeftJob is true if this node has just given up a job or a crontab. The check may then be failing on all nodes,
+// so that no tick starts. It is therefore repeated sooner at first, and a long interval does not prolong a short
+// failure.
+func (l *life) ineligible(err error, hasLeftJob bool) step {
 	return func() step {
 		l.show(Ineligible, nil)
 		defer hooks.SetIneligible(l.cluster, l.spec.ID, nil)
 		var publishedAt time.Time
-		for err != nil {
+		for began := time.Now(); err != nil; {
 			pause := l.options.eligibility.Interval
+			if hasLeftJob {
+				pause = min(pause, max(DefaultEligibilityInterval, time.Since(began)/4))
+			}
 			if left, limited := l.waitLeft(); limited {
 				if left == 0 {
 					return l.end(fmt.Errorf("%w for child %q: %w", ErrIneligible, l.spec.ID, failure(err)))

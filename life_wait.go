@@ -24,7 +24,7 @@ func (l *life) joining() step {
 	l.waitingSince = time.Now()
 	if err := l.checkEligibility(l.ctx); err != nil && l.ctx.Err() == nil {
 		l.emit(EventIneligible, err)
-		return l.ineligible(err)
+		return l.ineligible(err, false)
 	}
 	return l.waiting
 }
@@ -34,7 +34,7 @@ func (l *life) withdraw(err error) step {
 	l.emit(EventIneligible, err)
 	l.held.reason = cmp.Or(l.held.reason, ReasonIneligible)
 	l.releaseLease()
-	return l.ineligible(err)
+	return l.ineligible(err, l.kind.job != nil)
 }
 
 // waiting asks for the lease until it has it.
@@ -53,7 +53,7 @@ func (l *life) waiting() step {
 		return l.end(l.interrupted())
 	case errors.As(err, &check):
 		l.emit(EventIneligible, check.Err)
-		return l.ineligible(check.Err)
+		return l.ineligible(check.Err, false)
 	case errors.Is(err, ErrHeld):
 		return l.end(err)
 	default:

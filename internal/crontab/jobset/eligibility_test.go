@@ -425,3 +425,19 @@ func TestSlowCheckCostsAQueueAtMostATenthOfItsTime(t *testing.T) {
 		}
 	})
 }
+
+func TestLongIntervalDoesNotProlongAShortFailureOfAllNodes(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		shared := host{interval: 50 * time.Minute}
+		w.serveSet("a", shared.config(), hourly("x", 0))
+		w.serveSet("b", shared.config(), hourly("x", 0))
+		w.until("59m")
+		shared.isBroken.Store(true)
+		w.until("1h0m12s")
+		shared.isBroken.Store(false)
+		w.until("1h0m18s")
+		if len(w.starts) != 1 {
+			t.Errorf("the starts are %v", w.starts)
+		}
+	})
+}
