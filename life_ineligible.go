@@ -27,7 +27,7 @@ func (l *life) ineligible(err error, hasLeftJob bool) step {
 		for began := time.Now(); err != nil; {
 			pause := l.options.eligibility.Interval
 			if hasLeftJob {
-				pause = min(pause, max(DefaultEligibilityInterval, time.Since(began)/4))
+				pause = min(pause, max(DefaultEligibilityInterval, (time.Since(began)/4).Truncate(time.Second)))
 			}
 			if left, limited := l.waitLeft(); limited {
 				if left == 0 {

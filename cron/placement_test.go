@@ -103,7 +103,7 @@ func TestTickRunsLateWhenItsOnlyNodeIsEligibleAgain(t *testing.T) {
 		w.until("1h9m30s")
 		unmounted.Store(false)
 		w.until("2h")
-		w.expect("a 01:00+10m0s, a 02:00", "01:00 succeeded, 02:00 succeeded")
+		w.expect("a 01:00+9m32s, a 02:00", "01:00 succeeded, 02:00 succeeded")
 	})
 }
 
