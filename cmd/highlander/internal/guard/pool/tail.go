@@ -123,8 +123,10 @@ func isBlockLine(line []byte) bool {
 }
 
 // isRubyFrame reports whether a line looks like "app.rb:7:in `save'". Rake does not indent such lines.
+// A line in which an error follows the frame, as in "app.rb:7:in `save': no table 'orders'", does not count.
 func isRubyFrame(line []byte) bool {
-	return bytes.HasSuffix(bytes.TrimSpace(line), []byte("'")) && bytes.Contains(line, []byte(":in "))
+	endsWithName := bytes.HasSuffix(bytes.TrimSpace(line), []byte("'")) && !bytes.Contains(line, []byte("': "))
+	return endsWithName && bytes.Contains(line, []byte(":in "))
 }
 
 // hasText reports whether a line contains a letter or a digit. A line without any, such as "^^^" or

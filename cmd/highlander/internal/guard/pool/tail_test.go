@@ -58,7 +58,7 @@ func TestTailHasTheCauseThatARuntimePrints(t *testing.T) {
 	const noTable = `relation "orders" does not exist`
 	for name, cause := range map[string]string{
 		"node": noTable, "node-require": "Cannot find module 'pg'", "php": noTable, "python": noTable, "java": noTable,
-		"python-group": noTable, "rake": noTable,
+		"python-group": noTable, "rake": noTable, "ruby-logged": "Unknown database 'shop'",
 	} {
 		trace, err := os.ReadFile("testdata/" + name + ".txt")
 		suite.Must(t, err)
