@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -56,6 +57,7 @@ may depend on them.`,
 			return err
 		}
 
+		warnOfRepeats(set, slog.New(new(logFlags).newHandler(cmd.ErrOrStderr(), slog.LevelWarn)))
 		flags.printNotes(cmd.ErrOrStderr())
 		for _, job := range flags.jobs {
 			job.ID = jobset.JobID(flags.id, job.ID)

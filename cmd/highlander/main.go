@@ -47,7 +47,7 @@ func execute(args []string, stdout, stderr io.Writer) int {
 	root.SetErr(stderr)
 	isUsage := true // until flags and arguments have been checked
 	root.PersistentPreRun = func(*cobra.Command, []string) { isUsage = false }
-	warnOfRepeats(root, stderr)
+	trackRepeats(root)
 	cmd, err := root.ExecuteC()
 	if err == nil {
 		return 0

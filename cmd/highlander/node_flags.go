@@ -54,6 +54,7 @@ func (f *nodeFlags) withNode(cmd *cobra.Command, serve func(node.Config) error) 
 
 	log := f.log.newLogger(cmd.ErrOrStderr())
 	defer async.Flush(log, async.FlushTime)
+	warnOfRepeats(cmd.Flags(), log)
 	f.alarm.warnOfBrokenCommands(cmd.Context(), log)
 	cfg := node.Config{Log: log, HTTP: f.http, AllowHosts: f.hosts.allowed, Alarm: f.alarm.AlarmConfig}
 

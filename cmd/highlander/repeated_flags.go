@@ -1,14 +1,10 @@
 package main
 
 import (
-	"fmt"
-	"io"
 	"log/slog"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-
-	"highlander/cmd/highlander/internal/cli"
 )
 
 const joinCommands = "join the commands with &&"
@@ -25,31 +21,37 @@ var adviceForRepeats = map[string]string{
 	"on-recovery": joinCommands,
 }
 
-// warnOfRepeats makes the flags in adviceForRepeats, in cmd and its subcommands, print a warning when a value
-// replaces an earlier value. Repeating a flag is not an error, because the OPTIONS variable of a systemd unit
-// may override a flag that the unit sets.
-func warnOfRepeats(cmd *cobra.Command, stderr io.Writer) {
+// trackRepeats makes the flags in adviceForRepeats, in cmd and its subcommands, note when a value replaces an
+// earlier value.
+func trackRepeats(cmd *cobra.Command) {
 	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
 		if adviceForRepeats[flag.Name] != "" {
-			flag.Value = repeatWarner{flag.Value, flag, stderr}
+			flag.Value = &trackedValue{Value: flag.Value, flag: flag}
 		}
 	})
 	for _, sub := range cmd.Commands() {
-		warnOfRepeats(sub, stderr)
+		trackRepeats(sub)
 	}
 }
 
-type repeatWarner struct {
+type trackedValue struct {
 	pflag.Value
-	flag   *pflag.Flag
-	stderr io.Writer
+	flag       *pflag.Flag
+	isRepeated bool
 }
 
-// Set implements [pflag.Value]. The warning omits the values, because a command may contain a secret.
-func (w repeatWarner) Set(value string) error {
-	if w.flag.Changed && value != w.String() {
-		_, _ = fmt.Fprintf(w.stderr, "%shighlander: --%s is given more than once, and only the last one counts; %s\n",
-			cli.LinePrefix(w.stderr, slog.LevelWarn), w.flag.Name, adviceForRepeats[w.flag.Name])
-	}
-	return w.Value.Set(value)
+// Set implements [pflag.Value].
+func (v *trackedValue) Set(value string) error {
+	v.isRepeated = v.isRepeated || v.flag.Changed && value != v.String()
+	return v.Value.Set(value)
+}
+
+// warnOfRepeats logs the flags that have lost a value. That is not an error, because the OPTIONS variable of a
+// systemd unit may override a flag that the unit sets. The values are omitted, because a command may contain a secret.
+func warnOfRepeats(flags *pflag.FlagSet, log *slog.Logger) {
+	flags.Visit(func(flag *pflag.Flag) {
+		if v, ok := flag.Value.(*trackedValue); ok && v.isRepeated {
+			log.Warn("a flag is given more than once, and only the last value counts", "flag", "--"+flag.Name, "hint", adviceForRepeats[flag.Name])
+		}
+	})
 }
