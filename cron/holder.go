@@ -268,10 +268,11 @@ func (h *holder) step(ctx context.Context, message string) error {
 
 // mayAdvance reports whether this holder may handle the ticks that are due. A holder that is
 // stopping leaves them to the next holder, unless they have to be recorded as skipped because its
-// own run is still in progress. A job also handles no ticks while its crontab forbids it, for
-// example because the job was removed from the file.
+// own run is still in progress. So does a holder whose crontab has left this node because of a
+// failed check. A job also handles no ticks while its crontab forbids it, for example because the
+// job was removed from the file.
 func (h *holder) mayAdvance(ctx context.Context) bool {
-	return h.takesTicks || ctx.Err() != nil && h.skipsTicks()
+	return h.takesTicks || (ctx.Err() != nil || h.suspended) && h.skipsTicks()
 }
 
 // skipsTicks reports whether new ticks are skipped because this holder has a run in progress.

@@ -70,50 +70,93 @@ func TestNoRunStartsWhileTheCheckFails(t *testing.T) {
 	})
 }
 
-func TestFailedCheckCutsNoRun(t *testing.T) {
+func TestFailedCheckCutsNoRunAndHoldsUpNoOtherLine(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		var a host
-		jobs := []Job{hourly("long", 50*time.Minute), scheduled("10,20,30 * * * *", hourly("short", 0)), scheduled("15 1 * * *", hourly("paused", 0))}
+		jobs := []Job{hourly("long", 90*time.Minute), scheduled("10,20 1 * * *", hourly("short", 0))}
 		w.until("50m")
 		w.serveSet("a", a.config(), jobs...)
 		w.serve("b", jobs...)
 		w.until("1h5m")
 		a.isBroken.Store(true)
-		w.until("1h12m")
-		must(t, w.client.Pause(t.Context(), "shop/paused"))
-		w.until("1h49m")
-		w.expectStarts("long@01:00/a")
-		if failed := w.failedChecks(); len(failed) != 1 || failed[0] != (hooks.FailedCheck{ID: "shop", Error: "no mount"}) {
-			t.Errorf("the holder has published %v", failed)
-		}
+		w.until("1h21m")
+		w.expectStarts("long@01:00/a short@01:10/b short@01:20/b")
 
-		w.until("1h50m2s")
-		w.expectStarts("long@01:00/a short@01:30/b")
-		if long, short := w.status("shop/long").Counts, w.status("shop/short").Counts; long != (cron.Counts{Succeeded: 1}) || short != (cron.Counts{Succeeded: 1, Missed: 2}) {
-			t.Errorf("the counts are %+v and %+v", long, short)
+		w.until("3h1m")
+		w.expectStarts("long@01:00/a long@03:00/b short@01:10/b short@01:20/b")
+		if counts := w.status("shop/long").Counts; counts != (cron.Counts{Succeeded: 1, Skipped: 1}) {
+			t.Errorf("the counts are %+v", counts)
 		}
 	})
 }
 
-func TestRunThatMakesTheCheckFailMovesNothing(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		var a host
-		heavy := hourly("heavy", 0)
-		heavy.Run = func(context.Context) error {
-			a.isBroken.Store(true)
-			defer a.isBroken.Store(false)
-			time.Sleep(20 * time.Minute)
-			return nil
-		}
-		jobs := []Job{heavy, scheduled("10 1 * * *", hourly("light", 0))}
-		w.serveSet("a", a.config(), jobs...)
-		w.serve("b", jobs...)
-		w.until("1h20m1s")
-		w.expectStarts("heavy@01:00/a light@01:10/a")
-		if failed := w.failedChecks(); len(failed) > 0 {
-			t.Errorf("the holder still publishes %v", failed)
-		}
-	})
+func TestRunThatOutlastsTheMoveEndsLikeAnyOther(t *testing.T) {
+	for _, end := range []string{"shutdown", "stop", "background"} {
+		t.Run(end, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				var a host
+				long := scheduled("0 1 * * *", hourly("long", 0))
+				var isRunning atomic.Bool
+				long.Run = func(ctx context.Context) error {
+					isRunning.Store(true)
+					defer isRunning.Store(false)
+					if retry.Sleep(ctx, 20*time.Minute+time.Second) && end == "background" {
+						cronline.GoOnInBackground(ctx, nil)
+					}
+					<-ctx.Done()
+					return nil
+				}
+				jobs := []Job{long, scheduled("10 1 * * *", hourly("short", 0))}
+				node := w.serveSet("a", a.config(), jobs...)
+				w.serve("b", jobs...)
+				w.until("1h5m")
+				a.isBroken.Store(true)
+				if w.until("1h20m"); !isRunning.Load() {
+					t.Fatal("the move has ended the run")
+				}
+
+				switch end {
+				case "shutdown":
+					node.stop()
+				case "stop":
+					must(t, w.client.Stop(t.Context(), "shop/long"))
+				}
+				w.until("1h21m")
+				if holder, err := w.operator.Lookup(t.Context(), "shop/long"); isRunning.Load() || !strings.HasPrefix(holder.Node, "b") {
+					t.Errorf("the run is going: %v; the job is on %q: %v", isRunning.Load(), holder.Node, err)
+				}
+			})
+		})
+	}
+}
+
+func TestRunThatMakesTheCheckFailHoldsUpOnlyALoneNode(t *testing.T) {
+	for nodes, want := range map[string]string{"a": "", "ab": " light@01:10/b"} {
+		t.Run(nodes, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				var a host
+				heavy := hourly("heavy", 0)
+				heavy.Run = func(context.Context) error {
+					a.isBroken.Store(true)
+					defer a.isBroken.Store(false)
+					time.Sleep(20 * time.Minute)
+					return nil
+				}
+				jobs := []Job{heavy, scheduled("10 1 * * *", hourly("light", 0))}
+				w.serveSet("a", a.config(), jobs...)
+				if nodes == "ab" {
+					w.serve("b", jobs...)
+				}
+				w.until("1h11m")
+				w.expectStarts("heavy@01:00/a" + want)
+
+				w.until("1h20m6s")
+				if counts := w.status("shop/light").Counts; counts != (cron.Counts{Succeeded: 1}) || len(w.failedChecks()) > 0 {
+					t.Errorf("the counts are %+v, and the nodes still publish %v", counts, w.failedChecks())
+				}
+			})
+		})
+	}
 }
 
 func TestSetMovesAfterAFailureOnlyIfItsNodeIsIneligible(t *testing.T) {
@@ -310,7 +353,7 @@ func TestLoneNodeKeepsTheCrontabUntilAStandbyComes(t *testing.T) {
 	})
 }
 
-// "highlander status" needs the skipped ticks to show which run is hanging and keeps the crontab from moving.
+// "highlander status" needs the skipped ticks to show which run is hanging.
 func TestRunRecordsSkippedTicksWhileTheCheckFails(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		var a host

@@ -2,6 +2,7 @@ package jobset
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"sync"
 	"sync/atomic"
@@ -119,14 +120,19 @@ func (g *group) closeAllBut(jobs []Job) map[string]*line {
 }
 
 // end stops the schedulers of all jobs with cause, and waits until no job can start another run. It
-// does not wait for the runs, which may still drain.
+// does not wait for the runs, which may still drain. If the cause is a failed eligibility check,
+// running commands are left to finish, however long they take.
 //
 // If the crontab's lease is lost, end does not wait at all. Waiting is not needed then, because
 // line.Enter refuses every job. It could also take too long, because a job may be blocked in a save
 // for longer than nameShutdownTime.
 func (g *group) end(cause error) {
 	for _, l := range g.lines {
-		l.shutDown(cause)
+		if errors.As(cause, new(hooks.IneligibleError)) && l.slots.Load() > 0 {
+			l.shutDownAfterCommands(cause)
+		} else {
+			l.shutDown(cause)
+		}
 	}
 	// Remove the jobs' announced runs from the queue last. Otherwise a job that has not stopped yet
 	// could start a late run that should have waited for them.
@@ -161,24 +167,6 @@ func (g *group) unpin() {
 	if g.pinned--; g.pinned == 0 {
 		g.lease.Unpin()
 	}
-}
-
-// isPinned reports whether a job other than @reboot has a run in progress, or background processes.
-func (g *group) isPinned() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.pinned > 0
-}
-
-// isBusy reports whether the job with the given id has an unfinished run.
-func (g *group) isBusy(id string) bool {
-	l := g.lines[id]
-	if l == nil {
-		return false
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.busy
 }
 
 func (g *group) isCheckFailing() bool { return g.check != nil && g.check.isFailing.Load() }

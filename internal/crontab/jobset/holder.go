@@ -157,10 +157,6 @@ func (h *nameHolder) hold(ctx context.Context) error {
 		case <-h.failed:
 			failedCheck = h.recheck(ctx)
 			err = failedCheck
-		case <-h.queue.emptied:
-			if h.isCheckFailing() {
-				notify(h.failed)
-			}
 		case <-h.recheckAt:
 			notify(h.failed)
 		case cause := <-h.badDisk:

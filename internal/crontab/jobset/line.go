@@ -21,6 +21,8 @@ type line struct {
 	changed   chan struct{}
 	released  chan struct{} // closed when the scheduler has returned, and so has released its lease
 	index     atomic.Int64  // the job's position in the crontab; atomic because the queue reads it
+	slots     atomic.Int64  // how many of the queue's slots the job uses: one for each command other than @reboot
+	slotFreed chan struct{} // signaled when slots has decreased
 
 	mu      sync.Mutex
 	left    sync.Cond // signaled when entered becomes false
@@ -30,6 +32,7 @@ type line struct {
 	pinned  bool // the job has a run other than @reboot, between Pin and Unpin
 	busy    bool // at its last Leave, the job had an unfinished run or unsaved changes
 	stopped bool
+	cause   error // with which stopIfIdle stops the scheduler
 
 	// readyToRename is true if an edit has changed the job's id, and the job has finished its runs
 	// under the former id. The job then starts no more runs under the former id (closed is true
@@ -41,6 +44,7 @@ var _ cronline.Line[cron.Job] = (*line)(nil)
 
 func newLine(g *group, scheduler *cron.Scheduler, stop context.CancelCauseFunc) *line {
 	l := &line{group: g, scheduler: scheduler, stop: stop, changed: make(chan struct{}, 1), released: make(chan struct{})}
+	l.slotFreed = make(chan struct{}, 1)
 	l.left.L = &l.mu
 	return l
 }
@@ -87,7 +91,7 @@ func (l *line) close() bool {
 func (l *line) stopIfIdle() {
 	if l.closed && !l.entered && !l.pinned {
 		l.stopped = true
-		l.stop(nil)
+		l.stop(l.cause)
 	}
 }
 
@@ -98,6 +102,34 @@ func (l *line) shutDown(cause error) {
 	defer l.mu.Unlock()
 	l.closed, l.readyToRename, l.stopped = true, false, true
 	l.stop(cause)
+}
+
+// shutDownAfterCommands keeps the job from starting further runs, and calls shutDown when its
+// commands have ended, or when the node stops serving the crontab. It does not block. Background
+// processes are not waited for, because they may never end.
+func (l *line) shutDownAfterCommands(cause error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.closed, l.readyToRename, l.cause = true, false, cause
+	l.group.set.serving.Go(func() {
+		for l.slots.Load() > 0 {
+			select {
+			case <-l.slotFreed:
+			case <-l.Lifetime().Done():
+				l.shutDown(nil)
+				return
+			}
+		}
+		l.shutDown(cause)
+	})
+}
+
+// hasProgram reports whether the job has only background processes left or, if isReboot is true,
+// whether it has a run.
+func (l *line) hasProgram(isReboot bool) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return isReboot && l.busy || l.pinned && l.slots.Load() == 0
 }
 
 // awaitLeave blocks until the job has saved and started the tick that it is handling, if any. The

@@ -118,11 +118,9 @@ func (h *nameHolder) startChecks(ctx context.Context, check func(context.Context
 // recheck repeats the check after a failed attempt or a failed check. It returns the check's error if the crontab
 // should leave this node.
 //
-// The crontab leaves only if a standby is waiting, the check has been failing for checkGrace, and no run was in
-// progress during the last check. So a move does not interrupt a run, and neither a brief failure nor a run
-// that itself makes the check fail causes a hand-over.
+// The crontab leaves only if a standby is waiting, and the check has been failing for checkGrace. Commands that are
+// running finish on this node: see group.end.
 func (h *nameHolder) recheck(ctx context.Context) error {
-	wasIdle := !h.queue.hasRuns()
 	err := h.check.repeat()
 	if err == nil {
 		h.recheckAt, h.failingSince = nil, time.Time{}
@@ -146,7 +144,7 @@ func (h *nameHolder) recheck(ctx context.Context) error {
 	// Repeat the check often at first, so that a long interval does not prolong a short failure.
 	failingFor := time.Since(h.failingSince)
 	h.recheckAt = time.After(min(h.checkInterval, max(time.Second, failingFor/4)))
-	if failingFor < checkGrace || !wasIdle || h.queue.hasRuns() || h.suspectsPrograms() || !h.anotherNodeWaits(ctx) {
+	if failingFor < checkGrace || h.suspectsPrograms() || !h.anotherNodeWaits(ctx) {
 		return nil
 	}
 	if h.hasPrograms() {
@@ -158,7 +156,10 @@ func (h *nameHolder) recheck(ctx context.Context) error {
 // hasPrograms reports whether an @reboot program or a background process of a run is running. Such programs may
 // never end, so a move stops them instead of waiting for them.
 func (h *nameHolder) hasPrograms() bool {
-	return h.isPinned() || slices.ContainsFunc(h.jobs, func(job Job) bool { return job.schedule.OpenEnded && h.isBusy(job.ID) })
+	return slices.ContainsFunc(h.jobs, func(job Job) bool {
+		l := h.lines[job.ID]
+		return l != nil && l.hasProgram(job.schedule.OpenEnded)
+	})
 }
 
 // suspectsPrograms reports whether the crontab's own programs (see hasPrograms) may be what makes the check

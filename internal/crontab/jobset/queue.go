@@ -31,8 +31,7 @@ const announcementTimeout = 15 * time.Second
 // lease of the crontab's name. When this node gets that lease again, runs from its previous lease
 // may still be draining, and must still count towards maxRuns.
 type queue struct {
-	maxRuns int           // no limit if zero
-	emptied chan struct{} // signaled when no slot is in use any more
+	maxRuns int // no limit if zero
 
 	mu            sync.Mutex
 	announcements map[*line]announcement // the key nil stands for the jobs that nameHolder.activate is about to serve
@@ -42,7 +41,7 @@ type queue struct {
 }
 
 func newQueue(maxRuns int) *queue {
-	return &queue{maxRuns: maxRuns, emptied: make(chan struct{}, 1), announcements: map[*line]announcement{}, waiters: map[*line]*waiter{}}
+	return &queue{maxRuns: maxRuns, announcements: map[*line]announcement{}, waiters: map[*line]*waiter{}}
 }
 
 // waiter is a job that has asked to start a run, and is waiting for other jobs' runs of earlier

@@ -35,10 +35,11 @@ func (q *queue) takeSlot(l *line, tick time.Time) cronline.Slot {
 	}
 
 	delete(q.waiters, l)
+	l.slots.Add(1)
 	q.taken++
 	q.starting++
 	q.wakeFirst()
-	return &slot{queue: q}
+	return &slot{queue: q, line: l}
 }
 
 func (q *queue) freeSlots() int {
@@ -112,16 +113,10 @@ func (q *queue) wakeFirst() {
 	}
 }
 
-// hasRuns reports whether a command other than @reboot is running, or is about to start.
-func (q *queue) hasRuns() bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.taken > 0
-}
-
 // slot implements [cronline.Slot]. queue.mu guards its fields.
 type slot struct {
 	queue             *queue
+	line              *line
 	started, released bool
 }
 
@@ -129,20 +124,22 @@ func (s *slot) Started() { s.decrementOnce(&s.started, &s.queue.starting) }
 
 func (s *slot) Release() {
 	s.Started()
-	s.decrementOnce(&s.released, &s.queue.taken)
+	if s.decrementOnce(&s.released, &s.queue.taken) {
+		s.line.slots.Add(-1)
+		notify(s.line.slotFreed)
+	}
 }
 
-// decrementOnce decrements one of the queue's counters, unless *done says that this slot has
-// already done so.
-func (s *slot) decrementOnce(done *bool, count *int) {
+// decrementOnce decrements one of the queue's counters, and reports true, unless *done says that
+// this slot has already done so.
+func (s *slot) decrementOnce(done *bool, count *int) bool {
 	s.queue.mu.Lock()
 	defer s.queue.mu.Unlock()
-	if !*done {
-		*done = true
-		*count--
-		s.queue.wakeFirst()
-		if s.queue.taken == 0 {
-			notify(s.queue.emptied)
-		}
+	if *done {
+		return false
 	}
+	*done = true
+	*count--
+	s.queue.wakeFirst()
+	return true
 }

@@ -58,7 +58,7 @@ func WhyIneligible(members []highlander.Member, id string) string {
 }
 
 // failsOnHolder reports whether the holder of an id fails its eligibility check. A holder publishes a failed
-// check only if the id is a crontab, while it waits for a standby or for its runs to end. The result is false
+// check only if the id is a crontab, while it has not handed that crontab over. The result is false
 // for a paused crontab, which would not start runs anyway.
 func (c failedChecks) failsOnHolder(id highlander.IDStatus) bool {
 	return id.Holder.Node != "" && slices.Contains(c[id.ID].nodes, id.Holder.Node) && !cronline.IsPaused(id.Checkpoint)
@@ -71,7 +71,7 @@ func (c failedChecks) holderProblem(id highlander.IDStatus) Problem {
 	}
 	waits := "has no standby"
 	if id.Holder.Next != "" {
-		waits = "hands over when its runs have ended"
+		waits = "is to hand over"
 	}
 	return Problem{Kind: Stuck, Detail: fmt.Sprintf("on %s, which starts no runs and %s, as %s", Host(id.Holder.Node), waits, c[id.ID])}
 }

@@ -18,7 +18,7 @@ func TestFailedCheckOfACrontabsHolderIsItsOnlyProblem(t *testing.T) {
 			{ID: "shop/sync", Holder: holder, Checkpoint: []byte(overdue)},
 		},
 	}
-	const want = "shop: stuck, on a, which starts no runs and hands over when its runs have ended, as the eligibility check fails on a: no mount"
+	const want = "shop: stuck, on a, which starts no runs and is to hand over, as the eligibility check fails on a: no mount"
 	if got := Assess(report, night).Problems; len(got) != 1 || got[0].String() != want || got[0].isFailedReload {
 		t.Errorf("the problems are %q, want %q", got, want)
 	}

@@ -83,9 +83,6 @@ func (c *crontabRule) checkLineTicks(line Line) {
 	for _, p := range filter(c.Processes, c.mayFindOldSession) {
 		available = available.without(Span{p.From, p.From + probeTime})
 	}
-	for _, u := range c.Unmounts {
-		available = available.without(c.heldBackBy(line, u))
-	}
 	for tick := line.tickAfter(available.deadline(0)); tick < c.Quiet.To; tick += line.Every {
 		ready := available.deadline(tick)
 		if line.NeedsMount && slices.ContainsFunc(c.Unmounts, func(u Unmounted) bool { return u.extended(checkGrace).overlaps(Span{tick, ready}) }) {
@@ -99,18 +96,6 @@ func (c *crontabRule) checkLineTicks(line Line) {
 			c.failf(line.ID, tick, "the tick has not started by %s", clock(due.To))
 		}
 	}
-}
-
-// heldBackBy returns the span in which a lost mount may hold up a line. During that span, the holder may not
-// start new runs, but it keeps the crontab until its current runs have ended.
-func (c *crontabRule) heldBackBy(line Line, u Unmounted) Span {
-	held := Span{u.From, u.From}
-	for _, r := range c.Runs {
-		if line.NeedsMount && r.CrontabVersion != 0 && r.Process.Host == u.Host && r.overlaps(u.Span) {
-			held.To = max(held.To, min(r.To+checkGrace, u.To+highlander.DefaultEligibilityInterval))
-		}
-	}
-	return held
 }
 
 // mayFindOldSession reports whether an earlier process has ended too soon after an outage to delete the
