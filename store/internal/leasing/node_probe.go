@@ -25,7 +25,7 @@ func (n *Node) HandleProbe(r ProbeResult) (moves bool) {
 		found = newPrimary
 		n.location.beginMove(n.now.Add(n.announcementTime()))
 	}
-	n.prober.end(r, found, n.now)
+	n.prober.end(r, found, n.outage.changedAt, n.now)
 	return found == newPrimary
 }
 
@@ -99,6 +99,9 @@ func (n *Node) neededProbeAt() Instant {
 	p, at, interval := &n.prober, Never, probeInterval(n.config.TTL)
 	if n.now < p.awaitedUntil {
 		at = p.nextAfter(n.outage.changedAt, answerLifetime)
+	}
+	if p.mustRetry(n.outage.changedAt) && !n.outage.isOn && n.absentAt() != Never {
+		at = min(at, p.nextAt(retryPause))
 	}
 	if n.absentees.mustFollow() {
 		at = min(at, p.nextAfter(n.absentees.movedAt.Add(n.loginTurn()), interval))

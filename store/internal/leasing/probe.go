@@ -12,6 +12,11 @@ const (
 	// answerLifetime is how long after a probe's answer a lease may begin without another probe (rule Ask
 	// first).
 	answerLifetime = time.Second
+
+	// A single failed probe proves little: a load balancer may have sent it to a replica, or a reconnect may
+	// have taken over its login. So before a failure may stop a child, the probe is repeated for retryTime.
+	retryTime  = time.Second
+	retryPause = 100 * time.Millisecond
 )
 
 // Probe asks the driver to log in beside the store's connection, and to call [Node.HandleProbe] with the result.
@@ -73,6 +78,10 @@ type prober struct {
 	beat             uint64  // the Beat of that session's last confirmed renewal
 	finding          finding // of the latest probe that has ended
 
+	// These fields describe the failed probes since the last answer, or since an outage began or ended.
+	failedAt  Instant // when the first of them ended; zero if there is none
+	isShutOut bool    // they have failed for retryTime, or the server has rejected the credential
+
 	wasBusy bool // the latest probe that has ended found the server full or slow
 
 	// The durations of the last two probes. A single slow probe may only have waited for the end of a stall.
@@ -105,8 +114,15 @@ func (p *prober) begin(self *session, isNeeded bool, now Instant) *Probe {
 	return probe
 }
 
-func (p *prober) end(r ProbeResult, f finding, now Instant) {
+// end records the result of a probe. Failures before the given time no longer count.
+func (p *prober) end(r ProbeResult, f finding, since, now Instant) {
 	p.endedAt, p.finding, p.awaitedUntil = now, f, 0
+	if f != noAnswer {
+		p.failedAt = 0
+	} else if p.failedAt <= since {
+		p.failedAt = now
+	}
+	p.isShutOut = f == noAnswer && (r.Outcome == ProbeDenied || now.Sub(p.failedAt) >= retryTime)
 	p.wasBusy = r.Outcome == ProbeBusy
 	p.took, p.tookBefore = now.Sub(p.beganAt), p.took
 	if r.Outcome != ProbeDenied {
@@ -127,13 +143,18 @@ func (p *prober) hasAnswered(after, now Instant) bool {
 // the given time. A probe that is still unanswered after patience counts as failed.
 func (p *prober) failsAt(since Instant, patience time.Duration) Instant {
 	switch {
-	case p.finding == noAnswer && p.beganAt >= since:
+	case p.mustRetry(since):
+		return p.failedAt.Add(patience)
+	case p.failedAt > since:
 		return since
 	case p.isRunning():
 		return max(p.beganAt, since).Add(patience)
 	}
 	return Never
 }
+
+// mustRetry reports whether a probe has failed since the given time, and has yet to be repeated for retryTime.
+func (p *prober) mustRetry(since Instant) bool { return p.failedAt > since && !p.isShutOut }
 
 // nextAt returns when the next probe may begin, given the wanted pause. The pause is longer after slow probes,
 // so that logins cannot keep a server overloaded.

@@ -261,6 +261,21 @@ func TestDeathBeforeAStallStopsNoChild(t *testing.T) {
 	})
 }
 
+func TestProbeThatReachesAReplicaStopsNoChild(t *testing.T) {
+	for replicas := 1; replicas <= 3; replicas++ {
+		onSite(t, 3, func(t *testing.T, w *world, holder *process) {
+			for _, p := range w.nodes {
+				p.link.replicas = replicas
+			}
+			w.site.old.answersAt = w.now + longestStall
+			w.crashes(w.standbyOf(holder))
+			if w.run(w.now + 2*time.Minute); w.site.stops > 0 {
+				t.Errorf("with %d replicas, the child was stopped %d times", replicas, w.site.stops)
+			}
+		})
+	}
+}
+
 func TestDeniedPasswordIsTriedAgainOnlyWhenItHasChanged(t *testing.T) {
 	w := newSite(1, 10, 10, 0, nil)
 	w.run(2 * time.Minute)

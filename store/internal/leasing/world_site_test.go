@@ -56,6 +56,9 @@ type link struct {
 	strayFor time.Duration // for this long after its move, half of its logins reach the old server
 	movedAt  time.Duration
 
+	replicas int // a load balancer sends this many logins to replicas before each that reaches the primary
+	logins   int
+
 	probes, moves int
 }
 
@@ -71,6 +74,9 @@ func (w *world) logIn(p *process, isWanted func() bool, done func(*server, Probe
 	fault := l.fault
 	if w.now >= l.faultUntil {
 		fault = loginWorks
+	}
+	if l.logins++; l.logins%(l.replicas+1) != 0 {
+		fault = loginRefused
 	}
 	wait := max(0, s.answersAt-w.now)
 	switch {
