@@ -82,7 +82,9 @@ type prober struct {
 	failedAt  Instant // when the first of them ended; zero if there is none
 	isShutOut bool    // they have failed for retryTime, or the server has rejected the credential
 
-	wasBusy bool // the latest probe that has ended found the server full or slow
+	// The server counts as full from a probe that finds it full or slow until the end of one that does not.
+	fullUntil Instant // Never while the server counts as full; zero if it never did
+	checkedAt Instant // when the latest probe that has ended began
 
 	// The durations of the last two probes. A single slow probe may only have waited for the end of a stall.
 	took, tookBefore time.Duration
@@ -123,7 +125,10 @@ func (p *prober) end(r ProbeResult, f finding, since, now Instant) {
 		p.failedAt = now
 	}
 	p.isShutOut = f == noAnswer && (r.Outcome == ProbeDenied || now.Sub(p.failedAt) >= retryTime)
-	p.wasBusy = r.Outcome == ProbeBusy
+	p.checkedAt, p.fullUntil = p.beganAt, min(p.fullUntil, now)
+	if r.Outcome == ProbeBusy {
+		p.fullUntil = Never
+	}
 	p.took, p.tookBefore = now.Sub(p.beganAt), p.took
 	if r.Outcome != ProbeDenied {
 		p.denied = Credential{}

@@ -1,6 +1,7 @@
 package leasing
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"testing"
@@ -206,22 +207,59 @@ func TestCrowdLeavesAPrimaryThatCommitsNothing(t *testing.T) {
 	report(t, w, "none", 1)
 }
 
-func TestRiderIsNotReplacedWhileTheServerIsFull(t *testing.T) {
-	w := newWorld(1, faults{rideOut: time.Minute}, 0, 1, 0, false)
+// beginRideOnSite returns a settled cluster whose nodes ride out outages for five minutes, and its holder.
+func beginRideOnSite(standbys int) (*world, *process) {
+	w := newWorld(1, faults{rideOut: 5 * time.Minute}, 0, 1, 0, false)
 	w.site = &site{old: &server{name: "old", records: map[string]Record{}}, moveAt: forEver, backAt: forEver}
 	holder := w.boot("a", 1)
 	w.run(worldTTL)
-	w.boot("b", 1)
-	w.run(faultAt)
-
-	w.spoilLogins(loginFull, w.nodes...)
-	holder.link.on = nil // its connection is gone
-	w.reconnect(holder)
-	w.wantOneChild(2 * time.Minute)
-	report(t, w, "none", 1)
-	if children := w.children(); len(children) != 1 || children[0] == holder {
-		t.Error("the standby has not taken over after the ride")
+	for i := range standbys {
+		w.boot(fmt.Sprint("b", i), 1)
 	}
+	w.run(faultAt)
+	return w, holder
+}
+
+func TestRiderIsNotReplacedWhileTheServerIsFull(t *testing.T) {
+	for _, standbys := range []int{1, 2, 20} {
+		w, holder := beginRideOnSite(standbys)
+		w.spoilLogins(loginFull, w.nodes...)
+		holder.link.on = nil // its connection is gone
+		w.reconnect(holder)
+		w.wantOneChild(6 * time.Minute)
+		report(t, w, "none", 1)
+		if children := w.children(); len(children) != 1 || children[0] == holder {
+			t.Errorf("none of %d standbys has taken over after the ride", standbys)
+		}
+	}
+}
+
+func TestDeadRiderIsReplacedAsSoonAsTheServerHasRoom(t *testing.T) {
+	for _, standbys := range []int{1, 2, 20} {
+		for _, fullFor := range []time.Duration{0, time.Minute} {
+			w, holder := beginRideOnSite(standbys)
+			for _, p := range w.nodes {
+				p.link.fault, p.link.faultUntil = loginFull, w.now+fullFor
+			}
+			w.crashes(holder)
+			w.wantOneChild(fullFor + min(fullFor, probeInterval(worldTTL)) + worldTTL + time.Second)
+			if children := w.children(); len(children) != 1 || children[0] == holder {
+				t.Errorf("none of %d standbys has taken over from a server that was full for %v", standbys, fullFor)
+			}
+		}
+	}
+}
+
+func TestCrowdReplacesARiderThatHasDiedWithItsHeir(t *testing.T) {
+	w, _ := beginRideOnSite(20)
+	for _, p := range slices.Clone(w.nodes) {
+		if !p.IsResting() {
+			w.crashes(p)
+		}
+	}
+	w.wantOneChild(worldTTL + 3*time.Second)
+	w.checkSettled(w.site.old)
+	report(t, w, "none", 1)
 }
 
 func TestLockCostsACrowdNoProbes(t *testing.T) {

@@ -19,6 +19,9 @@ type reaper struct {
 
 	isSteady    bool    // a renewal was confirmed within the last half TTL
 	steadySince Instant // when isSteady last became true
+
+	probedAt  Instant // prober.checkedAt, or Never if this node makes no probes
+	fullUntil Instant // prober.fullUntil
 }
 
 // dueAt returns when this node should next write the record of a session. If that time has come, the caller
@@ -89,10 +92,20 @@ func (r *reaper) expiry(s *session) Instant {
 	// An outage must not count as silence for a session that rides it out, or the first node to reconnect
 	// would expire all the others (rule Ride out). So wait for the session's ride-out time too, but for at
 	// most one TTL in which the session is silent while this node's own renewals are confirmed.
-	if r.isSteady {
-		return min(expiry, max(silentFrom, r.steadySince).Add(timeout))
+	if !r.isSteady {
+		return expiry
 	}
-	return expiry
+	silentFrom = max(silentFrom, r.steadySince)
+
+	// While the server is full, the outage may not be over for a holder. It may be unable to log in again,
+	// although this node's connection works. Only a probe can rule that out.
+	if s.holdsAny() {
+		if r.probedAt < s.changedAt || r.fullUntil == Never {
+			return expiry
+		}
+		silentFrom = max(silentFrom, r.fullUntil)
+	}
+	return min(expiry, silentFrom.Add(timeout))
 }
 
 // deletesAt returns when to delete an ended session. The record is kept while an id names the session, and
