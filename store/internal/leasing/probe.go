@@ -64,7 +64,7 @@ type finding int
 const (
 	noObjection finding = iota // the probe has reached this node's server, or a busy server
 	newPrimary                 // the probe has reached a new primary, and the node moves there
-	noAnswer                   // the probe has failed, or has reached what seems to be a former primary
+	noAnswer                   // the probe has failed, or has reached a server that may not be the primary
 )
 
 // prober tracks this node's probes. At most one runs at a time.

@@ -352,6 +352,29 @@ func TestStaleNameLeadsNoNewNodeToAFormerPrimary(t *testing.T) {
 	})
 }
 
+func TestEmptyServerIsFollowedOnlyIfTheNameStaysThere(t *testing.T) {
+	onSite(t, 3, func(_ *testing.T, w *world, holder *process) {
+		w.failOver(0, false, 0)
+		clear(w.site.next.records)
+		for before := holder.link.probes; holder.link.probes == before; {
+			w.run(w.now + time.Second)
+		}
+		w.wantOneChild(staleTime / 2)
+		w.checkSettled(w.site.old)
+		w.wantOneChild(staleTime)
+		w.checkSettled(w.site.next)
+	})
+}
+
+func TestEmptyServerIsFollowedAtOnceAfterAnOutage(t *testing.T) {
+	onSite(t, 3, func(_ *testing.T, w *world, _ *process) {
+		w.failOver(longestStall, true, 10*time.Second)
+		clear(w.site.next.records)
+		w.wantOneChild(10*time.Second + worldTTL)
+		w.checkSettled(w.site.next)
+	})
+}
+
 func TestSwitchBackWithoutReplicationIsFollowed(t *testing.T) {
 	onSite(t, 3, func(_ *testing.T, w *world, _ *process) {
 		w.failOver(0, false, 0)
