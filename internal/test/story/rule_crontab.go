@@ -84,11 +84,13 @@ func (c *crontabRule) checkLineTicks(line Line) {
 		available = available.without(Span{p.From, p.From + probeTime})
 	}
 	for tick := line.tickAfter(available.deadline(0)); tick < c.Quiet.To; tick += line.Every {
-		ready := available.deadline(tick)
-		if line.NeedsMount && slices.ContainsFunc(c.Unmounts, func(u Unmounted) bool { return u.extended(checkGrace).overlaps(Span{tick, ready}) }) {
-			ready = available.deadline(ready + checkGrace)
+		due := Span{tick, c.turnOf(line, tick, available.deadline(tick), available)}
+
+		// The holder may notice a lost mount only when the tick has its turn.
+		isLost := func(u Unmounted) bool { return u.extended(checkGrace).overlaps(due) }
+		if line.NeedsMount && due.To != Never && slices.ContainsFunc(c.Unmounts, isLost) {
+			due.To = c.turnOf(line, tick, available.deadline(due.To+checkGrace), available)
 		}
-		due := Span{tick, c.turnOf(line, tick, ready, available)}
 		started := slices.ContainsFunc(c.runs[line.ID], func(r *Run) bool { return r.Tick == tick && r.From <= due.To })
 		superseded := due.To >= tick+line.Every
 		mayPass := superseded || c.lineWasBusy(line, due) || c.lineMayBePaused(line, due) || c.mayBeEditedInQueue(line, due)
