@@ -44,8 +44,11 @@ const (
 //     Replication, such a node also keeps changing servers, which pauses new leases.
 //   - After a fail-over, the node needs a working connection from the pool. Give your queries
 //     deadlines, so that hanging queries cannot fill the pool. Call SetConnMaxIdleTime, because
-//     a stale connection can cost the node a retry. A node without a reserved connection stays on
-//     a former primary for as long as the pool does.
+//     a stale connection can cost the node a retry. With a full pool, or without a reserved
+//     connection, the node stays on a former primary for as long as the pool does.
+//   - The node cannot see when db's password changes. So after a rejected login, it looks for a new
+//     primary again only after an outage.
+//   - A traced db shows each poll as a span without a parent.
 //   - If half of the pool is in use, a proxy that accepts connections while it has no server behind
 //     it can delay the node's recovery by up to a minute or a TTL.
 //   - Never return a connection to the pool with an open transaction, as db.Exec("BEGIN") does,
