@@ -52,7 +52,7 @@ type site struct {
 	// The first node on the next server.
 	pioneer       *process
 	pioneerProbed bool // a probe has led it there, so it has announced its move
-	pioneerIsPeer bool // the others have seen it renew at the usual rate
+	pioneerIsPeer bool // the others have seen it renew at the usual rate, and still await it after the stall
 
 	isAnnouncementLost bool // the holder that probes has crashed, or has moved during a later stall
 
@@ -86,7 +86,8 @@ func (w *world) noteArrival(p *process, at *server) {
 	s := w.site
 	switch {
 	case at == s.next && s.pioneer == nil:
-		s.pioneer, s.pioneerIsPeer = p, p.link.on != nil && !p.IsResting()
+		hasComeBack := w.now > s.wakeAt+writeTimeout(worldTTL)
+		s.pioneer, s.pioneerIsPeer = p, p.link.on != nil && !p.IsResting() && !hasComeBack
 		s.pioneerProbed = s.byProbe == p && p.own.current.Moving
 	case at == s.old && s.byProbe == p && w.now < s.backAt && w.now < p.link.movedAt+staleTime:
 		w.breaks(ruleNoWayBack, p.name, " returns")

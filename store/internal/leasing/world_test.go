@@ -760,7 +760,8 @@ func (w *world) news(p *process, all, forgot bool, records []Record) {
 		}
 		for _, r := range records {
 			p.sawKey[r.key] = true
-			if r.session.Beat != 0 && r.session.Beat < p.beats[r.key] {
+			// The placeholder for a missing session has no node, and is no sign of a restore.
+			if r.session.Node != "" && r.session.Beat != 0 && r.session.Beat < p.beats[r.key] {
 				p.sawSetBackOn = primary
 			}
 			p.beats[r.key] = r.session.Beat
