@@ -14,9 +14,9 @@ const (
 	answerLifetime = time.Second
 
 	// A single failed probe proves little: a load balancer may have sent it to a replica, or a reconnect may
-	// have taken over its login. So before a failure may stop a child, the probe is repeated for retryTime.
-	retryTime  = time.Second
-	retryPause = 100 * time.Millisecond
+	// have taken over its login. So a child is stopped only after maxFailures probes in a row have failed.
+	maxFailures = 10
+	retryPause  = 50 * time.Millisecond
 )
 
 // Probe asks the driver to log in beside the store's connection, and to call [Node.HandleProbe] with the result.
@@ -79,8 +79,8 @@ type prober struct {
 	finding          finding // of the latest probe that has ended
 
 	// These fields describe the failed probes since the last answer, or since an outage began or ended.
-	failedAt  Instant // when the first of them ended; zero if there is none
-	isShutOut bool    // they have failed for retryTime, or the server has rejected the credential
+	failedAt Instant // when the first of them ended; zero if there is none
+	failures int
 
 	// The server counts as full from a probe that finds it full or slow until the end of one that does not.
 	fullUntil Instant // Never while the server counts as full; zero if it never did
@@ -122,9 +122,10 @@ func (p *prober) end(r ProbeResult, f finding, since, now Instant) {
 	if f != noAnswer {
 		p.failedAt = 0
 	} else if p.failedAt <= since {
-		p.failedAt = now
+		p.failedAt, p.failures = now, 1
+	} else {
+		p.failures++
 	}
-	p.isShutOut = f == noAnswer && (r.Outcome == ProbeDenied || now.Sub(p.failedAt) >= retryTime)
 	p.checkedAt, p.fullUntil = p.beganAt, min(p.fullUntil, now)
 	if r.Outcome == ProbeBusy {
 		p.fullUntil = Never
@@ -145,7 +146,7 @@ func (p *prober) hasAnswered(after, now Instant) bool {
 }
 
 // failsAt returns when this node starts to count as unable to log in, or Never. It considers the probes since
-// the given time. A probe that is still unanswered after patience counts as failed.
+// the given time. If a probe or its retries take longer than patience, they count as failed.
 func (p *prober) failsAt(since Instant, patience time.Duration) Instant {
 	switch {
 	case p.mustRetry(since):
@@ -158,8 +159,11 @@ func (p *prober) failsAt(since Instant, patience time.Duration) Instant {
 	return Never
 }
 
-// mustRetry reports whether a probe has failed since the given time, and has yet to be repeated for retryTime.
-func (p *prober) mustRetry(since Instant) bool { return p.failedAt > since && !p.isShutOut }
+// mustRetry reports whether a probe has failed since the given time, but too few have to rely on that. A
+// rejected credential counts at once, because more tries could lock the account.
+func (p *prober) mustRetry(since Instant) bool {
+	return p.failedAt > since && p.failures < maxFailures && !p.isDenied()
+}
 
 // nextAt returns when the next probe may begin, given the wanted pause. The pause is longer after slow probes,
 // so that logins cannot keep a server overloaded.

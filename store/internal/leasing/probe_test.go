@@ -307,6 +307,10 @@ func TestProbeThatReachesAReplicaStopsNoChild(t *testing.T) {
 			}
 			w.site.old.answersAt = w.now + longestStall
 			w.crashes(w.standbyOf(holder))
+			for range 3 { // in a stall, only the logins that reach a replica end
+				w.run(w.site.old.answersAt + 8*time.Second + w.upTo(3*time.Second))
+				w.site.old.answersAt = w.now + 3500*time.Millisecond
+			}
 			if w.run(w.now + 2*time.Minute); w.site.stops > 0 {
 				t.Errorf("with %d replicas, the child was stopped %d times", replicas, w.site.stops)
 			}
