@@ -14,7 +14,7 @@ type location struct {
 
 	left      string  // the previous server, or ""
 	arrivedAt Instant // when server last changed
-	strayedAt Instant // since when probes have reached only a server that mayMoveTo distrusts; or zero
+	strayedAt Instant // since when probes have reached only what seems to be a former primary; or zero
 
 	doubtUntil Instant // until then the node probes often, because its logins have led to both servers
 
@@ -50,17 +50,23 @@ func (l *location) noteSnapshot(server string, now Instant) bool {
 // mayMoveTo records that a probe has found another writable server, and reports whether the node may move
 // there. newestBeat is the Beat of the latest renewal that is stored on that server, or zero if it is empty.
 //
-// The server may be a new primary, a former primary to which a stale name has led, or an empty server to
-// which the name points by mistake. A new primary has stored a renewal since this node came to its present
-// server, either by replication or because nodes already work there. So the node moves to a server without
-// such a renewal only after its probes have led there for staleTime. If it has just had an outage, it moves to
-// an empty server at once, because that server is probably the replacement for its own.
-func (l *location) mayMoveTo(server string, newestBeat uint64, hadOutage bool, clock clock) bool {
+// The server may be a new primary, or a former primary to which a stale name has led. A new primary has
+// stored a renewal since this node came to its present server, either by replication or because nodes already
+// work there. A former primary has not. So the node moves to a server without such a renewal only after its
+// probes have led there for staleTime.
+//
+// No child runs on an empty server, and the name may point there by mistake. So the node moves there only if
+// its own server is failing. Otherwise it keeps probing, to notice a node that starts there.
+func (l *location) mayMoveTo(server string, newestBeat uint64, isInOutage bool, clock clock) bool {
+	if newestBeat == 0 {
+		l.doubtUntil = clock.now.Add(failOverTime)
+		return isInOutage
+	}
 	since := l.arrivedAt
 	if server == l.left {
 		since = since.Add(staleTime) // other nodes may have kept renewing there after this node left
 	}
-	if newestBeat == 0 && hadOutage || int64(newestBeat) >= clock.timeOfDayAt(since).UnixMilli() {
+	if int64(newestBeat) >= clock.timeOfDayAt(since).UnixMilli() {
 		return true
 	}
 	l.strayedAt, l.doubtUntil = cmp.Or(l.strayedAt, clock.now), clock.now.Add(failOverTime)

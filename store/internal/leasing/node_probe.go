@@ -13,7 +13,6 @@ func (n *Node) HandleProbe(r ProbeResult) (moves bool) {
 	}
 	found := noAnswer
 	ownBeat, newestBeat := r.beats(n.prober.key)
-	hadOutage := n.now < n.outage.after(failOverTime)
 	switch {
 	case r.Outcome == ProbeBusy:
 		found = noObjection
@@ -22,7 +21,7 @@ func (n *Node) HandleProbe(r ProbeResult) (moves bool) {
 		found = noObjection
 		n.location.confirm()
 		n.absentees.confirm(n.now)
-	case n.absentees.mustFollow() || n.location.mayMoveTo(r.Server, newestBeat, hadOutage, n.clock):
+	case n.absentees.mustFollow() || n.location.mayMoveTo(r.Server, newestBeat, n.outage.isOn, n.clock):
 		found = newPrimary
 		n.location.beginMove(n.now.Add(n.announcementTime()))
 	}

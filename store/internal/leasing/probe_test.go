@@ -356,25 +356,32 @@ func TestStaleNameLeadsNoNewNodeToAFormerPrimary(t *testing.T) {
 	})
 }
 
-func TestEmptyServerIsFollowedOnlyIfTheNameStaysThere(t *testing.T) {
-	onSite(t, 3, func(_ *testing.T, w *world, holder *process) {
-		w.failOver(0, false, 0)
-		clear(w.site.next.records)
-		for before := holder.link.probes; holder.link.probes == before; {
-			w.run(w.now + time.Second)
-		}
-		w.wantOneChild(staleTime / 2)
-		w.checkSettled(w.site.old)
-		w.wantOneChild(staleTime)
-		w.checkSettled(w.site.next)
-	})
+func TestEmptyServerIsFollowedWhenANodeStartsThere(t *testing.T) {
+	for _, stall := range []time.Duration{0, longestStall} {
+		onSite(t, 3, func(t *testing.T, w *world, _ *process) {
+			w.failOver(stall, true, 10*time.Second)
+			clear(w.site.next.records)
+			w.wantOneChild(5 * time.Minute)
+			if w.checkSettled(w.site.old); w.site.stops > 0 {
+				t.Error("the child was stopped")
+			}
+			w.boot(lateHost, 1)
+			w.run(w.now + worldTTL)
+			w.wantOneChild(time.Minute)
+			w.checkSettled(w.site.next)
+		})
+	}
 }
 
-func TestEmptyServerIsFollowedAtOnceAfterAnOutage(t *testing.T) {
+func TestEmptyServerReplacesOneThatCommitsNothing(t *testing.T) {
 	onSite(t, 3, func(_ *testing.T, w *world, _ *process) {
-		w.failOver(longestStall, true, 10*time.Second)
+		w.site.refusesWrites = true
+		for _, p := range w.nodes {
+			p.link.loginTime = time.Second // so that each reconnect ends on the old connection
+		}
+		w.failOver(0, false, 0)
 		clear(w.site.next.records)
-		w.wantOneChild(10*time.Second + worldTTL)
+		w.wantOneChild(2 * worldTTL)
 		w.checkSettled(w.site.next)
 	})
 }
