@@ -101,7 +101,7 @@ func (n *Node) neededProbeAt() Instant {
 		at = p.nextAfter(n.outage.changedAt, answerLifetime)
 	}
 	if p.mustRetry(n.outage.changedAt) && !n.outage.isOn && n.absentAt() != Never {
-		at = min(at, p.nextAt(retryPause))
+		at = min(at, p.endedAt.Add(retryPause))
 	}
 	if n.absentees.mustFollow() {
 		at = min(at, p.nextAfter(n.absentees.movedAt.Add(n.loginTurn()), interval))
@@ -146,12 +146,12 @@ func (n *Node) routineProbeAt() Instant {
 	return min(seldom, max(min(n.clusterProbeAt(), n.riderMissingAt()), often))
 }
 
-// riderMissingAt returns when the first holder that rides out outages counts as missing. From then on, this
-// node probes to learn whether the server is full: see reaper.expiry.
+// riderMissingAt returns when the first holder that may still be riding out an outage counts as missing. From
+// then on, this node probes to learn whether the server is full: see reaper.expiry.
 func (n *Node) riderMissingAt() Instant {
 	at := Never
 	for _, s := range n.sessions.relevant() {
-		if n.isPeer(s) && s.isLive() && s.holdsAny() && s.RideOut > 0 {
+		if n.isPeer(s) && s.isLive() && n.outage.mayKeepOut(s) {
 			at = min(at, n.missingAt(s))
 		}
 	}

@@ -216,3 +216,10 @@ func (o *outage) after(d time.Duration) Instant {
 	}
 	return max(o.failedAt, o.changedAt).Add(d)
 }
+
+// mayKeepOut reports whether s is a holder that may still be riding out this outage, because its last
+// renewal came less than a TTL after it. A holder that falls silent without an outage does not count, even if the server is
+// full: a pool that fits the nodes exactly is always full.
+func (o *outage) mayKeepOut(s *session) bool {
+	return s.holdsAny() && s.RideOut > 0 && s.changedAt < o.after(ttlOf(s.sessionValue))
+}

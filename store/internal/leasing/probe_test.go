@@ -224,6 +224,7 @@ func TestRiderIsNotReplacedWhileTheServerIsFull(t *testing.T) {
 	for _, standbys := range []int{1, 2, 20} {
 		w, holder := beginRideOnSite(standbys)
 		w.spoilLogins(loginFull, w.nodes...)
+		w.site.old.answersAt = w.now + 8*time.Second
 		holder.link.on = nil // its connection is gone
 		w.reconnect(holder)
 		w.wantOneChild(6 * time.Minute)
@@ -241,12 +242,24 @@ func TestDeadRiderIsReplacedAsSoonAsTheServerHasRoom(t *testing.T) {
 			for _, p := range w.nodes {
 				p.link.fault, p.link.faultUntil = loginFull, w.now+fullFor
 			}
+			w.site.old.answersAt = w.now + 8*time.Second
 			w.crashes(holder)
-			w.wantOneChild(fullFor + min(fullFor, probeInterval(worldTTL)) + worldTTL + time.Second)
+			w.wantOneChild(max(fullFor+probeInterval(worldTTL), 8*time.Second) + worldTTL + time.Second)
 			if children := w.children(); len(children) != 1 || children[0] == holder {
 				t.Errorf("none of %d standbys has taken over from a server that was full for %v", standbys, fullFor)
 			}
 		}
+	}
+}
+
+func TestFullServerDelaysNoTakeOverWithoutAnOutage(t *testing.T) {
+	for _, standbys := range []int{1, 2, 20} {
+		w, holder := beginRideOnSite(standbys)
+		w.spoilLogins(loginFull, w.nodes...)
+		w.crashes(holder)
+		w.wantOneChild(worldTTL + time.Second)
+		w.checkSettled(w.site.old)
+		report(t, w, "none", 1)
 	}
 }
 

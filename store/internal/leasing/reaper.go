@@ -22,6 +22,7 @@ type reaper struct {
 
 	probedAt  Instant // prober.checkedAt, or Never if this node makes no probes
 	fullUntil Instant // prober.fullUntil
+	outage    *outage
 }
 
 // dueAt returns when this node should next write the record of a session. If that time has come, the caller
@@ -99,7 +100,7 @@ func (r *reaper) expiry(s *session) Instant {
 
 	// While the server is full, the outage may not be over for a holder. It may be unable to log in again,
 	// although this node's connection works. Only a probe can rule that out.
-	if s.holdsAny() {
+	if r.outage.mayKeepOut(s) {
 		if r.probedAt < s.changedAt || r.fullUntil == Never {
 			return expiry
 		}
