@@ -24,6 +24,9 @@ func (c messagesRule) checkNoFailureIsHidden(id string) {
 		calls := filter(c.Calls, func(call *Message) bool { return call.ID == id && call.At <= during.To })
 		ofFailures := filter(calls, (*Message).isOfFailure)
 		isHeard := len(ofFailures) > 0 && (last(ofFailures).At >= m.At || !last(ofFailures).IsRecovery)
+		if len(calls) > 0 && last(calls).Kind == problems.NoHolder && !last(calls).IsRecovery && isOfFault(last(calls)) {
+			continue // the same failures have left the id without a holder, and that message has their error
+		}
 		isInterruptionOnly := m.Kind == problems.RunFailed && !slices.ContainsFunc(ofFailures, isOfFault) &&
 			!c.wasCorrected(ofFailures) && !c.wasGatheredWithInterruption(id, ofFailures)
 		if (!isHeard || isInterruptionOnly && !isRelapse(calls, during.To)) && !c.mayEndAHang(m, calls) {
