@@ -484,3 +484,35 @@ func TestLongIntervalDoesNotProlongAShortFailureOfAllNodes(t *testing.T) {
 		}
 	})
 }
+
+func TestBriefFailureCostsAnOverlappingLineNoTick(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var a host
+		job := scheduled("0,10,20 1 * * *", hourly("x", 25*time.Minute))
+		job.Overlap = true
+		w.serveSet("a", a.config(), job)
+		w.serve("b", job)
+		w.until("1h9m59s")
+		a.isBroken.Store(true)
+		w.until("1h10m30s")
+		a.isBroken.Store(false)
+		w.until("1h21m")
+		w.expectStarts("x@01:00/a x@01:10/a x@01:20/a")
+	})
+}
+
+func TestShortFailureOfAllNodesStopsNoProgram(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		shared := host{interval: 7 * time.Minute}
+		jobs := []Job{scheduled("@reboot", hourly("boot", 24*time.Hour)), hourly("x", 0)}
+		w.serveSet("a", shared.config(), jobs...)
+		w.serveSet("b", shared.config(), jobs...)
+		w.until("59m59s")
+		shared.isBroken.Store(true)
+		w.until("1h0m12s")
+		shared.isBroken.Store(false)
+		if w.until("1h1m"); len(w.starts) != 2 || w.status("shop/boot").Counts != (cron.Counts{}) {
+			t.Errorf("the starts are %v, and the program's counts %+v", w.starts, w.status("shop/boot").Counts)
+		}
+	})
+}

@@ -119,7 +119,7 @@ func (h *nameHolder) startChecks(ctx context.Context, check func(context.Context
 // should leave this node.
 //
 // The crontab leaves only if a standby is waiting, and the check has been failing for checkGrace. Commands that are
-// running finish on this node: see group.end.
+// running finish on this node: see group.end, and hasOverlapRun for the exception.
 func (h *nameHolder) recheck(ctx context.Context) error {
 	err := h.check.repeat()
 	if err == nil {
@@ -144,13 +144,27 @@ func (h *nameHolder) recheck(ctx context.Context) error {
 	// Repeat the check often at first, so that a long interval does not prolong a short failure.
 	failingFor := time.Since(h.failingSince)
 	h.recheckAt = time.After(min(h.checkInterval, max(time.Second, failingFor/4)))
-	if failingFor < checkGrace || h.suspectsPrograms() || !h.anotherNodeWaits(ctx) {
+	if failingFor < checkGrace || h.hasOverlapRun() || h.suspectsPrograms() || !h.anotherNodeWaits(ctx) {
 		return nil
 	}
 	if h.hasPrograms() {
+		// The move stops these programs, which is in vain if the check fails everywhere. So wait until the
+		// standbys have repeated their checks.
+		if failingFor < h.checkInterval {
+			return nil
+		}
 		h.set.stoppedProgramsAt = time.Now()
 	}
 	return err
+}
+
+// hasOverlapRun reports whether a job with Overlap has a running command. That command would keep the job's
+// lease after a move, so no node could start the job's ticks until it ends, even if the check passed again.
+func (h *nameHolder) hasOverlapRun() bool {
+	return slices.ContainsFunc(h.jobs, func(job Job) bool {
+		l := h.lines[job.ID]
+		return job.Overlap && l != nil && l.slots.Load() > 0
+	})
 }
 
 // hasPrograms reports whether an @reboot program or a background process of a run is running. Such programs may

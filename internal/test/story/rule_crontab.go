@@ -83,6 +83,9 @@ func (c *crontabRule) checkLineTicks(line Line) {
 	for _, p := range filter(c.Processes, c.mayFindOldSession) {
 		available = available.without(Span{p.From, p.From + probeTime})
 	}
+	for _, u := range c.Unmounts {
+		available = available.without(c.heldBackBy(line, u))
+	}
 	for tick := line.tickAfter(available.deadline(0)); tick < c.Quiet.To; tick += line.Every {
 		due := Span{tick, c.turnOf(line, tick, available.deadline(tick), available)}
 
@@ -98,6 +101,18 @@ func (c *crontabRule) checkLineTicks(line Line) {
 			c.failf(line.ID, tick, "the tick has not started by %s", clock(due.To))
 		}
 	}
+}
+
+// heldBackBy returns the span in which a lost mount may hold up a line. The holder then starts no runs, but
+// keeps the crontab until the runs of its lines with Overlap have ended.
+func (c *crontabRule) heldBackBy(line Line, u Unmounted) Span {
+	held := Span{u.From, u.From}
+	for _, other := range filter(c.program.Crontab.Lines, func(l Line) bool { return l.Overlap && line.NeedsMount }) {
+		for _, r := range filter(c.runs[other.ID], func(r *Run) bool { return r.Process.Host == u.Host && r.overlaps(u.Span) }) {
+			held.To = max(held.To, min(r.To+checkGrace, u.To+highlander.DefaultEligibilityInterval))
+		}
+	}
+	return held
 }
 
 // mayFindOldSession reports whether an earlier process has ended too soon after an outage to delete the
