@@ -26,7 +26,7 @@ func serveStoredSchedule(ctx context.Context, cluster highlander.Cluster, load f
 				err = jobs.Add(cron.Wrap(cluster, cron.Job{ID: "report", Schedule: schedule, Run: report}))
 			}
 			if err != nil {
-				return err // logged and retried, while the job keeps its schedule
+				return err // logged and retried, and nothing changes meanwhile
 			}
 			current = schedule
 
