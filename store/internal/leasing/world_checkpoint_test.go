@@ -214,6 +214,8 @@ func (w *world) noteCheckpointWrite(p *process, r Record) {
 	}
 	if excuse := w.excuseOfFence(p, r.key, missed); excuse != nil {
 		k.lost[id] = lostSaves{newest, excuse}
+	} else if l, blind := p.leases[id.id], w.blind[id.id]; l != nil && l.token <= blind.token && p.savesSeen[r.key].isBefore(missed) {
+		k.lost[id] = lostSaves{newest, blind.excuse} // p has known of neither the lease nor its saves since it took the id
 	}
 }
 

@@ -99,13 +99,14 @@ type blindTake struct {
 func (w *world) excuseOfTake(p *process, token uint64, lease Record) *suite.Excuse {
 	l := w.losses[lease.key]
 	if q := w.ownerOf(lease.id.Holder); q != nil && !w.hasEnded(q, lease) {
-		if excuse := w.excuseOfIgnorance(p, l, w.takenAt[lease.key], []*process{q}); excuse != nil || q.hasSeen(lease) {
+		restores := q.hasSeen(lease) && (!l.byHand || hasBegun(q, lease))
+		if excuse := w.excuseOfIgnorance(p, l, w.takenAt[lease.key], []*process{q}); excuse != nil || restores {
 			return excuse
 		}
 	}
 
-	// Nobody restores a lease that has ended, or that its heir has not seen. Only the time of day then makes the next
-	// token higher.
+	// Nobody restores a lease that has ended, that its heir has not seen, or that an edit has removed before it began.
+	// Only the time of day then makes the next token higher.
 	behind := time.Duration(int64(lease.id.Token-token)) * time.Millisecond
 	if maxDrift := w.now / 50; l != (loss{}) && behind >= 0 && behind <= maxClockOffset+maxDrift {
 		return excuseClock
@@ -138,9 +139,12 @@ func (p *process) hasSeen(lease Record) bool {
 
 // hasEnded reports whether the lease that a record gives to p is over. It may not have begun yet.
 func (w *world) hasEnded(p *process, lease Record) bool {
-	id := strings.TrimPrefix(lease.key, idPrefix)
-	hasBegun := p.leases[id] != nil && p.leases[id].claim.token >= lease.id.Token
-	return p.gone || hasBegun && !p.has(id, w.now)
+	return p.gone || hasBegun(p, lease) && !p.has(strings.TrimPrefix(lease.key, idPrefix), w.now)
+}
+
+func hasBegun(p *process, lease Record) bool {
+	l := p.leases[strings.TrimPrefix(lease.key, idPrefix)]
+	return l != nil && l.claim.token >= lease.id.Token
 }
 
 // excuseOfIgnorance returns why p has not waited for one of the nodes that could restore a lost record.

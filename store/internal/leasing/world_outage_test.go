@@ -88,7 +88,7 @@ func (w *world) checkAnswered(p *process, primary int) {
 func (w *world) checkRide(p *process, do Ready) {
 	for _, l := range p.leases {
 		if l.claim.id.lease == l.claim && !l.claim.stopping {
-			if l.extended = p.validity.isExtended(); do.Renewed {
+			if l.extended = p.validity.isExtended(); do.Renewed && !l.extended { // a renewal may be confirmed too late to end the ride
 				l.renewedAt = w.now
 			}
 		}
