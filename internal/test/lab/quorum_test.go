@@ -127,10 +127,14 @@ func TestWorkGoesOnThroughALastingCutBetweenTwoHosts(t *testing.T) {
 					c.startSidecar(n)
 				}
 			}
-			_, child := c.runOn(2)
+			holder, child := c.runOn(2)
 			c.Set(func(from, to int) Link {
 				return Link{Cut: from != to && from+to == c.Nodes[0].number+c.Nodes[2].number}
 			})
+			if hasSidecars { // the coordinator cannot reach the holder, so the child moves once (rule Shun)
+				c.awaitChildBeside(holder)
+				child = c.Running()[0]
+			}
 			c.lookOn(20*time.Second, child)
 
 			for _, n := range c.Nodes {
