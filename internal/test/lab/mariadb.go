@@ -37,5 +37,6 @@ wait`
 		},
 		RefuseLogins: setLimit("-1"),
 		AcceptLogins: setLimit("1000"),
+		AllRedial:    true,
 	}
 }

@@ -146,5 +146,8 @@ func (c *checker) loginLimit(f Fault, node string) int {
 	if isHolder && c.HolderRedials && f.Kind == FreezeServer {
 		return maxLogins + int(min(f.length(), c.TTL)/time.Second)
 	}
+	if c.AllRedial && f.Kind == FreezeServer {
+		return maxLogins + int(f.length()/(2*time.Second))
+	}
 	return maxLogins
 }

@@ -24,6 +24,7 @@ type Record struct {
 	IsBusy    bool // any one process may have stalled for half a second, which Stalls does not show
 
 	HolderRedials bool // see ServerConfig.HolderRedials
+	AllRedial     bool // see ServerConfig.AllRedial
 
 	Ledger    []Line
 	Faults    []Fault

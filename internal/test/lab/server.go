@@ -37,6 +37,10 @@ type ServerConfig struct {
 	// HolderRedials allows a holder a new connection every second while the server is frozen, until its
 	// lease ends. It cannot tell such a server from a load balancer in a fail-over.
 	HolderRedials bool
+
+	// AllRedial allows every node a login every two seconds while the server is frozen. The server may have
+	// been replaced by a new primary, which only a new login can find (rule Repeat).
+	AllRedial bool
 }
 
 // PostgreSQL returns a server that runs the programs of a directory.
@@ -64,6 +68,7 @@ exec postgres -D "$1" -c listen_addresses='*' -c unix_socket_directories= -c max
 		ListSessions: psql("select value from highlander.records where key like 'node/%'"),
 		RefuseLogins: psql("alter role lab connection limit 0"),
 		AcceptLogins: psql("alter role lab connection limit -1"),
+		AllRedial:    true,
 	}
 }
 
