@@ -159,8 +159,8 @@ func (p *prober) failsAt(since Instant, patience time.Duration) Instant {
 	return Never
 }
 
-// mustRetry reports whether a probe has failed since the given time, but too few have to rely on that. A
-// rejected credential counts at once, because more tries could lock the account.
+// mustRetry reports whether some probes have failed since the given time, but fewer than maxFailures. A
+// rejected credential is not retried, because more tries could lock the account.
 func (p *prober) mustRetry(since Instant) bool {
 	return p.failedAt > since && p.failures < maxFailures && !p.isDenied()
 }
@@ -217,9 +217,9 @@ func (o *outage) after(d time.Duration) Instant {
 	return max(o.failedAt, o.changedAt).Add(d)
 }
 
-// mayKeepOut reports whether s is a holder that may still be riding out this outage, because its last
-// renewal came less than a TTL after it. A holder that falls silent without an outage does not count, even if the server is
-// full: a pool that fits the nodes exactly is always full.
+// mayKeepOut reports whether s is a holder that may still be riding out this outage. That is so unless s has
+// renewed at least a TTL after the outage. A holder that falls silent later does not count, even if the server
+// is full, because a pool that fits the nodes exactly is always full.
 func (o *outage) mayKeepOut(s *session) bool {
 	return s.holdsAny() && s.RideOut > 0 && s.changedAt < o.after(ttlOf(s.sessionValue))
 }
