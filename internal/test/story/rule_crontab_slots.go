@@ -55,13 +55,18 @@ func (c *crontabRule) freeSlotAfter(deadline time.Duration, available availabili
 	return deadline
 }
 
-// mayBeEditedInQueue reports whether a tick was waiting for a slot when its holder stopped, and a
-// process with another command for the line may have taken over before the tick's turn. Such an edit
-// can miss a queued tick (docs/reference/ticks.md), and does if a line that it removes has started
+// mayBeEditedInQueue reports whether a tick was waiting for a slot when its holder stopped or was told to
+// move, and a process with another command for the line may have taken over before the tick's turn. Such an
+// edit can miss a queued tick (docs/reference/ticks.md), and does if a line that it removes has started
 // the same tick. No run shows the edit if the next take-over reverts it.
 func (c *crontabRule) mayBeEditedInQueue(line Line, due Span) bool {
 	return line.Edited && slices.ContainsFunc(c.Runs, func(r *Run) bool {
 		stopped := r.Process.Stopping
+		for _, command := range c.Commands {
+			if command.Verb == Move && command.ID == crontabName && due.contains(command.From) {
+				stopped = min(stopped, command.From)
+			}
+		}
 		if r.CrontabVersion == 0 || r.Tick != due.From || !due.contains(stopped) {
 			return false
 		}
