@@ -150,15 +150,18 @@ func (c messagesRule) mayDieWithItsNode(m *Message) bool {
 	return c.mayBeUnsaved(m) && (m.IsImmediate || m.Process.Stopping != Never)
 }
 
-// mayLackReporter reports whether m is about a failed run that was followed by a success while a dead node may
+// mayLackReporter reports whether m is about a failed run or a crash loop that was over while a dead node may
 // still have held the reporter lease. The next reporter then finds no problem: see docs/caveats.md.
 func (c messagesRule) mayLackReporter(m *Message) bool {
-	return m.Kind == problems.RunFailed && c.cluster.isServer() && slices.ContainsFunc(c.Processes, func(p *Process) bool {
+	return c.cluster.isServer() && slices.ContainsFunc(c.Processes, func(p *Process) bool {
 		left, ok := c.sessionLeftBy(p, 0)
-		hasSucceeded := func(r *Run) bool {
-			return r.Ending == Returned && r.Tick > m.Failure.Tick.Sub(epoch) && left.contains(r.To)
+		hasRecovered := func(r *Run) bool {
+			if m.Kind == problems.RunFailed {
+				return r.Ending == Returned && r.Tick > m.Failure.Tick.Sub(epoch) && left.contains(r.To)
+			}
+			return m.Kind == problems.CrashLoop && r.From >= m.At && r.covers(Span{left.To - minRecoveryTime, left.To})
 		}
-		return ok && left.contains(m.At) && slices.ContainsFunc(c.runs[m.ID], hasSucceeded)
+		return ok && left.contains(m.At) && slices.ContainsFunc(c.runs[m.ID], hasRecovered)
 	})
 }
 
