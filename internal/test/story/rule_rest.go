@@ -67,6 +67,11 @@ func (c restRule) settleTime() time.Duration {
 		stop = max(stop, job.Takes+job.StopTime, job.Timeout+job.StopTime)
 	}
 	if wait == 0 {
+		// A trial undoes a move: see docs/reference/placement.md.
+		isUndone := func(w Worker) bool { return w.Revisions && c.wasAsked(Move, w.ID, Span{0, c.Quiet.From}) }
+		if slices.ContainsFunc(c.program.Workers, isUndone) {
+			return 2 * (stop + handOverTime)
+		}
 		return stop + handOverTime
 	}
 
