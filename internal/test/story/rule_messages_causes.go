@@ -51,12 +51,13 @@ func (c messagesRule) wasCorrected(calls []*Message) bool {
 }
 
 // wasGatheredWithInterruption reports whether the last call combined two runs: a run that failed by itself, and
-// a later run that was interrupted before the call was made. The call describes only the later run, but the
-// job's own failure counts as reported too.
+// a later run that was interrupted before the call was made. The call's text describes only the later run, but
+// the job's own failure counts as reported too: see docs/design/life-of-a-message.md. The call's Failure is
+// still that of the earlier run until the new holder has stored the interruption.
 func (c messagesRule) wasGatheredWithInterruption(id string, calls []*Message) bool {
 	return len(calls) > 0 && slices.ContainsFunc(c.messagesOf(id), func(m *Message) bool {
 		call := last(calls)
-		return m.IsImmediate && isOfFault(m) && m.At < call.At && m.Failure.Tick.Before(call.Failure.Tick)
+		return m.IsImmediate && isOfFault(m) && m.At < call.At && !m.Failure.Tick.After(call.Failure.Tick)
 	})
 }
 
