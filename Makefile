@@ -58,6 +58,9 @@ CLIENT_GO := kubernetes kubernetes/clientgo
 # These tests have three NATS servers in their process, or a node that is starved of CPU time.
 # Under the race detector those are too slow to answer pings in time. Other tests run the same code under it.
 UNRACED_TESTS := '^(TestStoreWithReplicas|TestStarvedHolderKeepsItsQuorum)$$'
+# Each of these tests has 50 nodes with a TTL of 4 s, which lose their leases beside other tests on two cores.
+# They run one at a time, in soak-crowds.
+CROWD_TESTS := '^TestCrowd(WorksWithAnOlderRelease|OfAPublishedReleaseIsJoined)$$'
 # This package runs by itself: its cluster would starve the nodes of other tests.
 PODS := internal/test/pods
 # So do these, and only in the soak check.
@@ -91,7 +94,7 @@ compile-race:
 	$(RACE) go list -tags $(CHECK) -race -test -export $(RACED) >/dev/null
 
 test-plain:
-	$(TEST) -p 3 $(addprefix ./,$(BLACK_BOX) $(CLIENT_GO))
+	$(TEST) -p 3 -skip $(CROWD_TESTS) $(addprefix ./,$(BLACK_BOX) $(CLIENT_GO))
 	$(TEST) -run $(UNRACED_TESTS) ./integration/nats ./internal/test/slow
 
 simulate:
@@ -159,7 +162,7 @@ test-old-valkey:
 	$(call test-on,redis,valkey-server,9.0.3,redis-server)
 
 # The parts of the soak check. Each takes at most half an hour on two cores: split a part that outgrows that.
-SOAK_TESTS := vet race plain pods systemd docker programs oldest-root oldest-others newest-root newest-others old-servers
+SOAK_TESTS := vet race plain crowds pods systemd docker programs oldest-root oldest-others newest-root newest-others old-servers
 SIMULATIONS := leasing coordinator stories
 SOAK_SEEDS := properties $(addprefix safety-,$(SIMULATIONS)) $(addprefix waits-,$(SIMULATIONS))
 SOAK_LABS := $(addprefix faults-,embedded postgres crowd mysql etcd) $(addprefix cron-,embedded postgres etcd) \
@@ -182,6 +185,8 @@ soak-race: test-race
 	$(RACE) $(TEST) -race $(addprefix ./,$(CLIENT_GO))
 soak-vet: vet
 soak-plain: test-plain
+soak-crowds:
+	$(TEST) -parallel 1 -run $(CROWD_TESTS) ./internal/test/compat
 soak-pods: test-pods
 soak-systemd:
 	$(TEST) ./$(SYSTEMD)
