@@ -25,6 +25,10 @@ const (
 	// checkGrace is how long the check must keep failing before the crontab moves.
 	checkGrace = 5 * time.Second
 
+	// overlapGrace replaces checkGrace while a job with Overlap has a run: see hasOverlapRun. The crontab does not
+	// wait for the end of that run, because a run on a lost mount may hang forever.
+	overlapGrace = time.Minute
+
 	// See nameHolder.suspectsPrograms.
 	programStartTime     = 5 * time.Second
 	stopProgramsInterval = 10 * time.Minute
@@ -119,7 +123,7 @@ func (h *nameHolder) startChecks(ctx context.Context, check func(context.Context
 // should leave this node.
 //
 // The crontab leaves only if a standby is waiting, and the check has been failing for checkGrace. Commands that are
-// running finish on this node: see group.end, and hasOverlapRun for the exception.
+// running finish on this node: see group.end.
 func (h *nameHolder) recheck(ctx context.Context) error {
 	err := h.check.repeat()
 	if err == nil {
@@ -144,7 +148,11 @@ func (h *nameHolder) recheck(ctx context.Context) error {
 	// Repeat the check often at first, so that a long interval does not prolong a short failure.
 	failingFor := time.Since(h.failingSince)
 	h.recheckAt = time.After(min(h.checkInterval, max(time.Second, failingFor/4)))
-	if failingFor < checkGrace || h.hasOverlapRun() || h.suspectsPrograms() || !h.anotherNodeWaits(ctx) {
+	grace := checkGrace
+	if h.hasOverlapRun() {
+		grace = overlapGrace
+	}
+	if failingFor < grace || h.suspectsPrograms() || !h.anotherNodeWaits(ctx) {
 		return nil
 	}
 	if h.hasPrograms() {
@@ -158,8 +166,8 @@ func (h *nameHolder) recheck(ctx context.Context) error {
 	return err
 }
 
-// hasOverlapRun reports whether a job with Overlap has a running command. That command would keep the job's
-// lease after a move, so no node could start the job's ticks until it ends, even if the check passed again.
+// hasOverlapRun reports whether a job with Overlap has a running command. That command keeps the job's
+// lease after a move, so no node can start the job's ticks until it ends, even if the check passed again.
 func (h *nameHolder) hasOverlapRun() bool {
 	return slices.ContainsFunc(h.jobs, func(job Job) bool {
 		l := h.lines[job.ID]
