@@ -58,7 +58,7 @@ func JobProblems(id highlander.IDStatus, job cron.Status, now time.Time) []Probl
 		add(Problem{Kind: Overdue, Since: job.Next, Detail: Host(id.Holder.Node) + " holds it, and has not started that tick"})
 	}
 	oldest, _ := oldestActiveRun(job)
-	if hang, found := hangingRun(job, now); found && !isWithinTimeout(oldest, now) {
+	if hang, found := hangingRun(id, job, now); found && !isWithinTimeout(oldest, now) {
 		hang.Output = oldest.Output
 		add(hang)
 	}
@@ -90,9 +90,18 @@ func JobProblems(id highlander.IDStatus, job cron.Status, now time.Time) []Probl
 }
 
 // hangingRun returns the problem of a job whose runs do not end.
-func hangingRun(job cron.Status, now time.Time) (_ Problem, found bool) {
+func hangingRun(id highlander.IDStatus, job cron.Status, now time.Time) (_ Problem, found bool) {
 	if pile, found := accumulatingRuns(job, now); found {
 		return pile, true
+	}
+
+	// When a crontab moves, a run with Overlap keeps its job's lease. The later ticks are then not skipped, but
+	// wait for the next holder.
+	isGoing := job.Running != nil && job.Running.Outcome == "" && !job.Queued
+	isLeftByHolder := id.Holder.Node != "" && id.Holder.Since.Before(job.Next)
+	if isGoing && isLeftByHolder && now.Sub(job.Next) > hangsAfter {
+		detail := fmt.Sprintf("on %s; later ticks wait for it", Host(job.Running.Node))
+		return Problem{Kind: RunHangs, Since: job.Running.Tick, Detail: detail, cause: "their ticks wait"}, true
 	}
 
 	skipped := skippedTicks(job)
