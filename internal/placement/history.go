@@ -26,7 +26,8 @@ const (
 // node to node. If it counted as healthy, each of those moves would displace a healthy id.
 //
 // The history is short, so repeated moves can push a failure out of it. The id then counts as healthy
-// until it fails again. This happens to a failing job while a second id fails everywhere.
+// until it fails again. This happens to a job, or to a child that is slow to fail, while a second id fails
+// everywhere.
 func Probation(history []highlander.LeaseEnd) time.Duration {
 	if len(history) > 1 && history[0].Reason == highlander.ReasonMoved {
 		// A move does not renew a probation that is over, or the id would not count where spreading has put it.

@@ -97,9 +97,9 @@ func (c restRule) checkMovesEnd(restsAt time.Duration) {
 		switch troubled := c.isTroubled(child.ID); {
 		case troubled && child.Placement.Spread:
 			allowed += 2 * (1 + c.countLongLeases(leases))
-			// Repeated moves can push a job's failure out of its history, which ends its probation and causes
+			// Repeated moves can push an id's failure out of its history, which ends its probation and causes
 			// further moves: see placement.Probation.
-			if len(troubledSpread) > 1 && len(late) > 0 && late[0].isJob() {
+			if len(troubledSpread) > 1 {
 				allowed += len(late) / highlander.MaxHistory
 			}
 		case troubled:
