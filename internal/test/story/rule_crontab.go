@@ -89,10 +89,11 @@ func (c *crontabRule) checkLineTicks(line Line) {
 	for tick := line.tickAfter(available.deadline(0)); tick < c.Quiet.To; tick += line.Every {
 		due := Span{tick, c.turnOf(line, tick, available.deadline(tick), available)}
 
-		// The holder may notice a lost mount only when the tick has its turn.
-		isLost := func(u Unmounted) bool { return u.extended(checkGrace).overlaps(due) }
-		if line.NeedsMount && due.To != Never && slices.ContainsFunc(c.Unmounts, isLost) {
-			due.To = c.turnOf(line, tick, available.deadline(due.To+checkGrace), available)
+		// Each holder may notice its lost mount only when the tick has its turn.
+		for _, u := range c.Unmounts {
+			if line.NeedsMount && due.To != Never && u.extended(checkGrace).overlaps(due) {
+				due.To = c.turnOf(line, tick, available.deadline(due.To+checkGrace), available)
+			}
 		}
 		started := slices.ContainsFunc(c.runs[line.ID], func(r *Run) bool { return r.Tick == tick && r.From <= due.To })
 		superseded := due.To >= tick+line.Every
@@ -104,8 +105,16 @@ func (c *crontabRule) checkLineTicks(line Line) {
 }
 
 // heldBackBy returns the span in which a lost mount may hold up a line. The holder then starts no runs, but
-// keeps the crontab until the runs of its lines with Overlap have ended.
+// keeps the crontab for a while if a line with Overlap has a run. It looks for a standby only when it repeats
+// its check, so it can miss standbys that all exit sooner than that.
 func (c *crontabRule) heldBackBy(line Line, u Unmounted) Span {
+	isLastingStandby := func(p *Process) bool {
+		return p.Host != u.Host && p.serving().overlaps(u.Span) && p.serving().length() >= highlander.DefaultEligibilityInterval
+	}
+	if line.NeedsMount && !slices.ContainsFunc(c.Processes, isLastingStandby) {
+		return u.extended(highlander.DefaultEligibilityInterval)
+	}
+
 	held := Span{u.From, u.From}
 	for _, other := range filter(c.program.Crontab.Lines, func(l Line) bool { return l.Overlap && line.NeedsMount }) {
 		for _, r := range filter(c.runs[other.ID], func(r *Run) bool { return r.Process.Host == u.Host && r.overlaps(u.Span) }) {
