@@ -68,10 +68,22 @@ func (c *crontabRule) turnOf(line Line, tick, deadline time.Duration, available 
 
 	for _, r := range c.Runs {
 		if r.CrontabVersion != 0 && r.ID != line.ID && r.Tick < tick && r.From <= deadline {
-			deadline = c.freeSlotAfter(max(deadline, available.deadline(r.releases(tick))), available)
+			deadline = c.freeSlotAfter(max(deadline, available.deadline(c.latestRelease(r, tick))), available)
 		}
 	}
 	return deadline
+}
+
+// latestRelease is like [Run.releases], but allows for what the holder knows. If r drains on a former holder,
+// the new holder learns of its end only with the line's lease, when all overlapping runs have ended there.
+func (c *crontabRule) latestRelease(r *Run, tick time.Duration) time.Duration {
+	known := *r
+	for _, other := range c.runs[r.ID] {
+		if other.Token == r.Token && r.Process.Stopping < r.To {
+			known.To = max(known.To, other.To)
+		}
+	}
+	return known.releases(tick)
 }
 
 // isHeldBack reports whether a failed eligibility check of the crontab may have delayed a tick.
