@@ -269,6 +269,11 @@ func (w *Watcher) round(ctx context.Context) {
 	w.load(ctx)
 	report, err := w.inspect(ctx)
 	w.tracker.hasLease = w.lease != nil && hooks.IsHeld(w.lease)
+	if err == nil && w.lease == nil && w.tracker.role == reporter {
+		// An outage may have ended during the inspection. If another node has become the reporter meanwhile, this
+		// node must not open alerts of its own for the problems in the report.
+		w.followHolder(ctx)
+	}
 
 	var messages []Message
 	switch {

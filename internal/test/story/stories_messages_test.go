@@ -250,3 +250,24 @@ func TestBadRevisionIsOneWarning(t *testing.T) {
 	s.Program.Messages, s.Events[1].After, s.Quiet = true, 12*minute, 2*minute
 	playOn(t, []Kind{Notifying}, s, expectWarnings("worker: bad revision", "worker: recovered from bad revision"))
 }
+
+// The cut-off node still has the role of the reporter. Its link may return just after it has failed to look up
+// the new reporter, and it must then not adopt the failure that it finds in the cluster.
+func TestFormerReporterSendsNoSecondRecovery(t *testing.T) {
+	t.Parallel()
+	for cut := 22 * second; cut < 34*second; cut += second {
+		j := Play(t, Story{
+			Cluster: Cluster{Kind: Polling, TTL: 12 * second, Latency: ms},
+			Program: Program{
+				Jobs:     []Job{{Child: Child{ID: "job"}, Every: minute, Takes: 40 * second}},
+				Messages: true,
+			},
+			Replicas: replicasOn("a", "b"),
+			Events:   []Event{{After: 70 * second, Action: CutOff{Replica: 0, For: cut}}},
+			Quiet:    2 * minute,
+		})
+		if recoveries := filter(j.Messages, func(m *Message) bool { return m.IsRecovery }); len(recoveries) != 1 {
+			t.Errorf("a cut of %v causes %d recoveries, want 1\n%v", cut, len(recoveries), j)
+		}
+	}
+}
