@@ -127,6 +127,20 @@ func (e *evidence) movedDuringEdit(tick time.Duration) bool {
 	})
 }
 
+// mayCountAsAdded reports whether a line may not catch up on a tick that fell into a downtime. An edit removes a
+// line with Overlap at once. If the edit is reverted, the line counts as added until it gets its lease, which it
+// cannot while its old run drains. An added line begins with its next tick.
+func (e *evidence) mayCountAsAdded(line Line, tick time.Duration) bool {
+	runs := e.runsBefore(line.ID, tick)
+	if !line.Edited || !line.Overlap || len(runs) == 0 {
+		return false
+	}
+	r := last(runs)
+	isEdit := func(c Copy) bool { return c.Version != r.CrontabVersion && r.overlaps(Span{c.From, c.From + noticeTime}) }
+	servesAfterwards := func(p *Process) bool { return p.serving().overlaps(Span{r.To, tick}) }
+	return r.To < tick && slices.ContainsFunc(r.Process.Copies, isEdit) && !slices.ContainsFunc(e.Processes, servesAfterwards)
+}
+
 // pausesOf returns the spans from the return of each pause of an id to the start of the next resume.
 func (e *evidence) pausesOf(id string) []Span {
 	var pauses []Span

@@ -98,7 +98,7 @@ func (c *crontabRule) checkLineTicks(line Line) {
 		started := slices.ContainsFunc(c.runs[line.ID], func(r *Run) bool { return r.Tick == tick && r.From <= due.To })
 		superseded := due.To >= tick+line.Every
 		mayPass := superseded || c.lineWasBusy(line, due) || c.lineMayBePaused(line, due) || c.mayBeEditedInQueue(line, due)
-		if !started && !mayPass && !c.mayBeLost(line.Job, tick) && !c.mayBeLostToEdit(line, tick) {
+		if !started && !mayPass && !c.mayBeLost(line.Job, tick) && !c.mayBeLostToEdit(line, tick) && !c.mayCountAsAdded(line, tick) {
 			c.failf(line.ID, tick, "the tick has not started by %s", clock(due.To))
 		}
 	}
