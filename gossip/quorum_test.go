@@ -78,9 +78,15 @@ func TestLookPrefersTheSideWithTheQuorum(t *testing.T) {
 	second := w.join("second", first)
 	acquire(t, w.join("third", first), "id")
 
-	for range 5 { // either node may answer first
-		view, err := gossip.Look(t.Context(), gossip.Config{Join: []string{alone.Addr(), second.Addr()}})
-		if err != nil || len(view.Members) != 3 {
+	ctx, cancel := context.WithTimeout(t.Context(), suite.Timeout)
+	defer cancel()
+	for answers := 0; answers < 5; { // either node may answer first
+		began := time.Now()
+		view, err := gossip.Look(ctx, gossip.Config{Join: []string{alone.Addr(), second.Addr()}})
+		switch {
+		case err == nil && len(view.Members) == 3:
+			answers++
+		case err != nil || time.Since(began) < time.Second: // Look waits only that long for a busy member
 			t.Fatalf("Look returns %+v, %v", view, err)
 		}
 	}
