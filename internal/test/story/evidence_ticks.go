@@ -136,7 +136,9 @@ func (e *evidence) mayCountAsAdded(line Line, tick time.Duration) bool {
 		return false
 	}
 	r := last(runs)
-	isEdit := func(c Copy) bool { return c.Version != r.CrontabVersion && r.overlaps(Span{c.From, c.From + noticeTime}) }
+	isEdit := func(c Copy) bool {
+		return c.Version != r.CrontabVersion && r.overlaps(Span{c.From, c.From + noticeTime})
+	}
 	servesAfterwards := func(p *Process) bool { return p.serving().overlaps(Span{r.To, tick}) }
 	return r.To < tick && slices.ContainsFunc(r.Process.Copies, isEdit) && !slices.ContainsFunc(e.Processes, servesAfterwards)
 }
