@@ -61,6 +61,9 @@ UNRACED_TESTS := '^(TestStoreWithReplicas|TestStarvedHolderKeepsItsQuorum)$$'
 # Each of these tests has 50 nodes with a TTL of 4 s, which lose their leases beside other tests on two cores.
 # They run one at a time, in soak-crowds.
 CROWD_TESTS := '^TestCrowd(WorksWithAnOlderRelease|OfAPublishedReleaseIsJoined)$$'
+# This test runs by itself: its 30 clusters need most of two cores. Beside the labs, a login can take
+# seconds, and a server minutes to start.
+FAIL_OVER_TEST := '^TestFailOvers$$'
 # This package runs by itself: its cluster would starve the nodes of other tests.
 PODS := internal/test/pods
 # So do these, and only in the soak check.
@@ -94,7 +97,8 @@ compile-race:
 	$(RACE) go list -tags $(CHECK) -race -test -export $(RACED) >/dev/null
 
 test-plain:
-	$(TEST) -p 3 -skip $(CROWD_TESTS) $(addprefix ./,$(BLACK_BOX) $(CLIENT_GO))
+	$(TEST) -p 3 -skip $(CROWD_TESTS)'|'$(FAIL_OVER_TEST) $(addprefix ./,$(BLACK_BOX) $(CLIENT_GO))
+	$(TEST) -run $(FAIL_OVER_TEST) ./internal/test/compat
 	$(TEST) -run $(UNRACED_TESTS) ./integration/nats ./internal/test/slow
 
 simulate:
