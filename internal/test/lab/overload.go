@@ -45,7 +45,7 @@ func fullServer(ctx context.Context, f *ongoing) error {
 		return err
 	}
 	cfg := f.r.lab.cfg
-	stall := cfg.TTL * 3 / 8
+	stall := plannedStall(cfg.TTL)
 	f.begin(f.nodes, "for %v, with a stall of %v", cfg.TTL, stall)
 	if err := f.execute(ctx, cfg.Server.RefuseLogins); err != nil {
 		return err
@@ -56,6 +56,9 @@ func fullServer(ctx context.Context, f *ongoing) error {
 	f.fault.Latency = now() - frozenAt + resumeWithin
 	return errors.Join(err, pause(ctx, cfg.TTL-stall), f.execute(ctx, cfg.Server.AcceptLogins))
 }
+
+// plannedStall is how long fullServer means to stall the server.
+func plannedStall(ttl time.Duration) time.Duration { return ttl * 3 / 8 }
 
 // wholeServer chooses all nodes of the server, if they are free.
 func (f *ongoing) wholeServer(free []*Node) []*Node {
@@ -148,6 +151,10 @@ func (c *checker) loginLimit(f Fault, node string) int {
 	}
 	if c.AllRedial && f.Kind == FreezeServer {
 		return maxLogins + int(f.length()/(2*time.Second))
+	}
+	if f.Kind == FullServer { // a busy machine thaws the server late, and the nodes redial meanwhile
+		late := f.Latency - resumeWithin - plannedStall(c.TTL)
+		return maxLogins + int(max(0, late.Round(time.Second))/time.Second)
 	}
 	return maxLogins
 }

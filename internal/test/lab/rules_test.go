@@ -180,6 +180,7 @@ func TestCheckAcceptsWhatIsRight(t *testing.T) {
 		{"an older release gives up on a full server", Record{TTL: longLease.TTL, IsMixed: true}, handOver + "fault 2-6 full s1"},
 		{"a busy machine makes a short lease time out", busyServer, handOver + fiveLogins + "fault 21-25 full s1\nlogin 23 n3"},
 		{"the holder redials a frozen server", redialing, handOver + strings.Repeat("login 22 n2\n", 9) + "fault 21-25 hang s1\ncalm 25-30"},
+		{"a full server is thawed late", longLease, handOver + strings.Repeat("login 22 n3\n", 6) + "fault 21-28 full s1\ncalm 28-30"},
 		{"a stall outlasts the lease", server, handOver + "fault 2-6 full s1"},
 		{"a stall of the machine uses up the rest of the lease", longLease, handOver + "fault 2-6 full s1\nstall 2-6"},
 		{"the holder is cut off from a full server", longLease, handOver + "fault 2-6 full s1\nfault 3-4 cut-off n1"},
