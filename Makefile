@@ -49,8 +49,10 @@ LABS := 8
 FUZZTIME ?= 1m
 VULNDB ?= https://vuln.go.dev
 
+COMPAT := internal/test/compat
 # The race detector would see nothing in these tests: they run programs that they build, or one goroutine.
-BLACK_BOX := bench examples internal/test/burst internal/test/compat internal/test/lab internal/test/portable internal/test/publish
+# The labs take longest, so they start first.
+BLACK_BOX := internal/test/lab bench examples internal/test/burst $(COMPAT) internal/test/portable internal/test/publish
 PROTOCOLS := gossip/internal/coordinator store/internal/leasing
 # These tests import all of client-go, which takes minutes to compile for the race detector. CI runs
 # the Kubernetes store under it through the tests of the command, and the soak check runs the rest.
@@ -61,8 +63,7 @@ UNRACED_TESTS := '^(TestStoreWithReplicas|TestStarvedHolderKeepsItsQuorum)$$'
 # Each of these tests has 50 nodes with a TTL of 4 s, which lose their leases beside other tests on two cores.
 # They run one at a time, in soak-crowds.
 CROWD_TESTS := '^TestCrowd(WorksWithAnOlderRelease|OfAPublishedReleaseIsJoined)$$'
-# This test runs by itself: its 30 clusters need most of two cores. Beside the labs, a login can take
-# seconds, and a server minutes to start.
+# This test has 30 clusters, which need most of two cores.
 FAIL_OVER_TEST := '^TestFailOvers$$'
 # This package runs by itself: its cluster would starve the nodes of other tests.
 PODS := internal/test/pods
@@ -96,9 +97,12 @@ test-race: compile-race
 compile-race:
 	$(RACE) go list -tags $(CHECK) -race -test -export $(RACED) >/dev/null
 
+# The labs, the older releases and the fail-overs take turns: each needs a core or more all the time, and cannot
+# slow down. Together they make a login take seconds, and a server's start minutes.
 test-plain:
-	$(TEST) -p 3 -skip $(CROWD_TESTS)'|'$(FAIL_OVER_TEST) $(addprefix ./,$(BLACK_BOX) $(CLIENT_GO))
-	$(TEST) -run $(FAIL_OVER_TEST) ./internal/test/compat
+	$(TEST) -p 3 $(addprefix ./,$(filter-out $(COMPAT),$(BLACK_BOX)))
+	$(TEST) -skip $(CROWD_TESTS)'|'$(FAIL_OVER_TEST) $(addprefix ./,$(COMPAT) $(CLIENT_GO))
+	$(TEST) -run $(FAIL_OVER_TEST) ./$(COMPAT)
 	$(TEST) -run $(UNRACED_TESTS) ./integration/nats ./internal/test/slow
 
 simulate:
@@ -190,7 +194,7 @@ soak-race: test-race
 soak-vet: vet
 soak-plain: test-plain
 soak-crowds:
-	$(TEST) -parallel 1 -run $(CROWD_TESTS) ./internal/test/compat
+	$(TEST) -parallel 1 -run $(CROWD_TESTS) ./$(COMPAT)
 soak-pods: test-pods
 soak-systemd:
 	$(TEST) ./$(SYSTEMD)
@@ -248,10 +252,10 @@ soak-sick:
 	$(TEST) ./internal/test/lab -v -run ^TestSickHost -sick-for 150s
 
 soak-fail-overs:
-	$(TEST) ./internal/test/compat -v -run ^TestFailOvers -failovers 300 -failovers-at-once 14 -failover-base 0.9
+	$(TEST) ./$(COMPAT) -v -run ^TestFailOvers -failovers 300 -failovers-at-once 14 -failover-base 0.9
 # 0.8 stopped fewer children in a stall than 0.9.
 soak-stalls:
-	$(TEST) ./internal/test/compat -v -run ^TestFailOvers -stalls 100 -failovers-at-once 10 -failover-base 0.8
+	$(TEST) ./$(COMPAT) -v -run ^TestFailOvers -stalls 100 -failovers-at-once 10 -failover-base 0.8
 
 # Go fuzzes one target at a time. A target that fails does not stop the others. By default, Go spends
 # up to a minute on shortening each new input, which can take all of a target's time.
