@@ -63,6 +63,7 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 	all := slices.Concat(cluster.problems(), problemsOfMembers(report.Members), a.copies.problemsOfUnnamed())
 	for i := range a.IDs {
 		id := &a.IDs[i]
+		var leftBehind Problem
 		if len(crontabs) > 0 {
 			name, isNamed := crontabs[cronline.OriginOf(id.Checkpoint).Crontab]
 			if id.Holder.Node != "" && id.Holder.Next == "" {
@@ -71,9 +72,10 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 			if isNamed && isInTransit(*id, name, now) {
 				continue
 			}
+			leftBehind = runLeftBehind(*id, name, now)
 		}
 
-		own := moreUrgent(problemOf(*id, now), interruptionProblem(*id, report.Members, now))
+		own := moreUrgent(moreUrgent(problemOf(*id, now), leftBehind), interruptionProblem(*id, report.Members, now))
 		own = moreUrgent(checks.holderProblem(*id), own)
 		isHeldBack := own.Kind == Overdue || own.Kind == LongQueued
 		if isHeldBack && checks.failsOnHolder(crontabs[cronline.OriginOf(id.Checkpoint).Crontab]) {

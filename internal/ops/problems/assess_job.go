@@ -58,7 +58,7 @@ func JobProblems(id highlander.IDStatus, job cron.Status, now time.Time) []Probl
 		add(Problem{Kind: Overdue, Since: job.Next, Detail: Host(id.Holder.Node) + " holds it, and has not started that tick"})
 	}
 	oldest, _ := oldestActiveRun(job)
-	if hang, found := hangingRun(id, job, now); found && !isWithinTimeout(oldest, now) {
+	if hang, found := hangingRun(job, now); found && !isWithinTimeout(oldest, now) {
 		hang.Output = oldest.Output
 		add(hang)
 	}
@@ -90,18 +90,9 @@ func JobProblems(id highlander.IDStatus, job cron.Status, now time.Time) []Probl
 }
 
 // hangingRun returns the problem of a job whose runs do not end.
-func hangingRun(id highlander.IDStatus, job cron.Status, now time.Time) (_ Problem, found bool) {
+func hangingRun(job cron.Status, now time.Time) (_ Problem, found bool) {
 	if pile, found := accumulatingRuns(job, now); found {
 		return pile, true
-	}
-
-	// When a crontab moves, a run with Overlap keeps its job's lease. The later ticks are then not skipped, but
-	// wait for the next holder.
-	isGoing := job.Running != nil && job.Running.Outcome == "" && !job.Queued
-	isLeftByHolder := id.Holder.Node != "" && id.Holder.Since.Before(job.Next)
-	if isGoing && isLeftByHolder && now.Sub(job.Next) > hangsAfter {
-		detail := fmt.Sprintf("on %s; later ticks wait for it", Host(job.Running.Node))
-		return Problem{Kind: RunHangs, Since: job.Running.Tick, Detail: detail, cause: "their ticks wait"}, true
 	}
 
 	skipped := skippedTicks(job)
@@ -110,6 +101,26 @@ func hangingRun(id highlander.IDStatus, job cron.Status, now time.Time) (_ Probl
 	}
 	detail := fmt.Sprintf("on %s; ticks skipped for it: %d", Host(job.Running.Node), skipped)
 	return Problem{Kind: RunHangs, Since: job.Running.Tick, Detail: detail, cause: "their ticks are skipped"}, true
+}
+
+// runLeftBehind returns the problem of a job whose run has stayed for too long on a host that its crontab has
+// left after a failed eligibility check. A run with Overlap keeps its job's lease there, so the later ticks wait
+// and are not skipped. name is the status of the crontab's own id.
+func runLeftBehind(id, name highlander.IDStatus, now time.Time) Problem {
+	hasMoved := id.Holder.Node != "" && name.Holder.Since.After(id.Holder.Since)
+	move := slices.IndexFunc(name.History, func(end highlander.LeaseEnd) bool { return end.Node == id.Holder.Node })
+	isDraining := move >= 0 && name.History[move].Reason != highlander.ReasonIneligible // the drain time ends the run
+	if !hasMoved || isDraining || cronline.IsPaused(name.Checkpoint) {
+		return Problem{}
+	}
+
+	job, err := cron.DecodeStatus(id.Checkpoint)
+	run, isGoing := oldestActiveRun(job)
+	if err != nil || !isGoing || job.Next.IsZero() || now.Sub(job.Next) <= hangsAfter || isWithinTimeout(run, now) {
+		return Problem{}
+	}
+	detail := fmt.Sprintf("on %s; later ticks wait for it", Host(run.Node))
+	return Problem{Kind: RunHangs, Since: run.Tick, Detail: detail, Output: run.Output, cause: "their ticks wait"}
 }
 
 // isHang reports whether a run counts as hanging, given how many later ticks have come due while it runs, and

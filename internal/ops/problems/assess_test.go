@@ -53,11 +53,6 @@ func TestProblemOfAnID(t *testing.T) {
 		id.History = []highlander.LeaseEnd{ended(-1, "b#1", "disconnected")}
 		return id
 	}
-	longHeldJob := func(fields string) highlander.IDStatus {
-		id := job(fields)
-		id.Holder.Since = minute(-120)
-		return id
-	}
 	const failedRun = `"results":[{"t":@-1,"o":"failed","n":"b#1","a":1,"e":"exit status 3"}]`
 	const fourRuns = `"run":{"t":@-1,"n":"a#1","a":1},"earlier":[{"t":@-2,"a":1},{"t":@-3,"a":1},{"t":@-4,"n":"a#1","a":1}]`
 
@@ -141,12 +136,6 @@ func TestProblemOfAnID(t *testing.T) {
 			job(`"run":{"t":@-120,"n":"a#1","a":1},"results":[{"t":@-61,"c":1,"o":"skipped"}]`),
 			"run hangs since 2027-03-01 01:12:00 UTC, on a; ticks skipped for it: 1",
 		},
-		"a tick that waits for a run's end": {longHeldJob(`"next":"@-59","run":{"t":@-70,"n":"a#1","a":1}`), ""},
-		"a tick that waits too long": {
-			longHeldJob(`"next":"@-61","run":{"t":@-70,"n":"a#1","a":1}`),
-			"run hangs since 2027-03-01 02:02:00 UTC, on a; later ticks wait for it",
-		},
-		"a run from before a take-over": {job(`"next":"@-61","run":{"t":@-70,"n":"b#0","a":1}`), ""},
 		"overlapping runs that hang": {
 			job(fourRuns + `,"results":[{"t":@-5,"o":"succeeded","a":1,"d":9000}]`),
 			"run hangs since 2027-03-01 03:08:00 UTC, on a; no run has ended since, and 4 are going",
