@@ -517,18 +517,18 @@ func TestShortFailureOfAllNodesStopsNoProgram(t *testing.T) {
 	})
 }
 
-func TestHungOverlappingRunHoldsUpOtherLinesOnlyForAMinute(t *testing.T) {
+func TestHungOverlappingRunCostsOtherLinesNoTick(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		var a host
 		hung := scheduled("0,30 1 * * *", hourly("hung", 24*time.Hour))
 		hung.Overlap = true
-		other := scheduled("10,12 1 * * *", hourly("x", 0))
+		other := scheduled("10-12 1 * * *", hourly("x", 0))
 		w.serveSet("a", a.config(), hung, other)
 		w.serve("b", hung, other)
 		w.until("1h9m59s")
 		a.isBroken.Store(true)
 		w.until("1h13m")
-		w.expectStarts("hung@01:00/a x@01:10/b x@01:12/b")
+		w.expectStarts("hung@01:00/a x@01:10/b x@01:11/b x@01:12/b")
 
 		// The run is not cut, and its own line waits. Package problems reports this state as a hang.
 		w.until("2h31m")

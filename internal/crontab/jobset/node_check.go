@@ -26,8 +26,9 @@ const (
 	checkGrace = 5 * time.Second
 
 	// overlapGrace replaces checkGrace while a job with Overlap has a run: see hasOverlapRun. The crontab does not
-	// wait for the end of that run, because a run on a lost mount may hang forever.
-	overlapGrace = time.Minute
+	// wait for the end of that run, because a run on a lost mount may hang forever. The value leaves time for
+	// the next check and the move before a line that runs every minute loses its tick.
+	overlapGrace = 40 * time.Second
 
 	// See nameHolder.suspectsPrograms.
 	programStartTime     = 5 * time.Second
