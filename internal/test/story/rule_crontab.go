@@ -105,20 +105,24 @@ func (c *crontabRule) checkLineTicks(line Line) {
 }
 
 // heldBackBy returns the span in which a lost mount may hold up a line. The holder then starts no runs, but
-// keeps the crontab for a while if a line with Overlap has a run. It looks for a standby only when it repeats
+// keeps the crontab for overlapGrace if a line with Overlap has a run. It looks for a standby only when it repeats
 // its check, so it can miss standbys that all exit sooner than that.
 func (c *crontabRule) heldBackBy(line Line, u Unmounted) Span {
-	isLastingStandby := func(p *Process) bool {
-		return p.Host != u.Host && p.serving().overlaps(u.Span) && p.serving().length() >= highlander.DefaultEligibilityInterval
-	}
-	if line.NeedsMount && !slices.ContainsFunc(c.Processes, isLastingStandby) {
-		return u.extended(highlander.DefaultEligibilityInterval)
+	const interval = highlander.DefaultEligibilityInterval
+	held := Span{u.From, u.From}
+	if !line.NeedsMount {
+		return held
 	}
 
-	held := Span{u.From, u.From}
-	for _, other := range filter(c.program.Crontab.Lines, func(l Line) bool { return l.Overlap && line.NeedsMount }) {
+	standbys := filter(c.Processes, func(p *Process) bool { return p.Host != u.Host && p.serving().overlaps(u.Span) })
+	if len(standbys) > 0 && !slices.ContainsFunc(standbys, func(p *Process) bool { return p.serving().length() >= interval }) {
+		return u.extended(interval)
+	}
+
+	for _, other := range filter(c.program.Crontab.Lines, func(l Line) bool { return l.Overlap }) {
+		latest := min(u.To, other.tickAfter(u.From)+overlapGrace) + interval // that tick runs the check
 		for _, r := range filter(c.runs[other.ID], func(r *Run) bool { return r.Process.Host == u.Host && r.overlaps(u.Span) }) {
-			held.To = max(held.To, min(r.To+checkGrace, u.To+highlander.DefaultEligibilityInterval))
+			held.To = max(held.To, min(r.To+checkGrace, latest))
 		}
 	}
 	return held

@@ -1,6 +1,9 @@
 package story
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 // editedCrontab is rolled out, rolled back, reloaded and killed.
 var editedCrontab = Story{
@@ -102,6 +105,22 @@ func TestCrontabLeavesAHostThatHasLostItsMount(t *testing.T) {
 	}, func(t *testing.T, j *Journal) {
 		if failed := len(filter(j.RunsOf("export"), (*Run).isFailure)); failed > 0 {
 			t.Errorf("%d runs have failed", failed)
+		}
+	})
+}
+
+func TestLongOverlappingRunKeepsNoCrontabOnALostMount(t *testing.T) {
+	playOn(t, []Kind{InMemory}, Story{
+		Program: Program{Crontab: &Crontab{Lines: []Line{
+			{Job: Job{Child: Child{ID: "export", NeedsMount: true}, Every: 15 * second, Takes: second}},
+			{Job: Job{Child: Child{ID: "sync", NeedsMount: true}, Every: minute, Takes: 5 * minute}, Overlap: true},
+		}}},
+		Replicas: replicasOn("a", "b"),
+		Events:   []Event{{After: 80 * second, Action: Unmount{"a", 4 * minute}}},
+		Quiet:    2 * minute,
+	}, func(t *testing.T, j *Journal) {
+		if !slices.ContainsFunc(j.RunsOf("export"), func(r *Run) bool { return r.Process.Host == "b" }) {
+			t.Error("the crontab has not moved")
 		}
 	})
 }
