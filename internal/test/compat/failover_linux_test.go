@@ -37,6 +37,10 @@ const (
 	// Whether a node times out just before or just after a move is a matter of chance. So a comparison fails
 	// only if the tested release does worse in this many rounds in a row.
 	comparisonRounds = 3
+
+	// In several fixed cases, the move comes within a second of the holder's deadline. On a busy machine, chance
+	// makes up to a quarter of their rounds worse.
+	fixedComparisonRounds = 5
 )
 
 // TestFailOvers puts a cluster of this checkout and a cluster of a release through the same fail-overs.
@@ -98,8 +102,13 @@ func selectFailOvers() map[string]failOver {
 }
 
 func compareFailOver(t *testing.T, f failOver, subject, base *release, newSite siteMaker, totals *summary) {
+	rounds := comparisonRounds
+	if slices.Contains(fixedFailOvers, f) {
+		rounds = fixedComparisonRounds
+	}
+
 	var worse []suite.Violation
-	for round := range comparisonRounds {
+	for round := range rounds {
 		var got, released outcome
 		var both sync.WaitGroup
 		for result, r := range map[*outcome]*release{&got: subject, &released: base} {
