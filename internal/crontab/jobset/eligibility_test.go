@@ -537,3 +537,19 @@ func TestHungOverlappingRunCostsOtherLinesNoTick(t *testing.T) {
 		}
 	})
 }
+
+func TestSlowCheckDoesNotProlongTheWaitForAnOverlappingRun(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		a := host{takes: 4 * time.Second, interval: 5 * time.Minute}
+		long := scheduled("0 1 * * *", hourly("long", time.Hour))
+		long.Overlap = true
+		other := scheduled("10 1 * * *", hourly("x", 0))
+		w.serveSet("a", a.config(), long, other)
+		w.until("1m")
+		w.serve("b", long, other)
+		w.until("1h9m59s")
+		a.isBroken.Store(true)
+		w.until("1h10m49s") // a check may have begun just before the end of overlapGrace
+		w.expectStarts("long@01:00/a x@01:10/b")
+	})
+}

@@ -169,4 +169,4 @@ func (g *group) unpin() {
 	}
 }
 
-func (g *group) isCheckFailing() bool { return g.check != nil && g.check.isFailing.Load() }
+func (g *group) isCheckFailing() bool { return g.check != nil && g.check.isFailing() }

@@ -25,9 +25,9 @@ const (
 	// checkGrace is how long the check must keep failing before the crontab moves.
 	checkGrace = 5 * time.Second
 
-	// overlapGrace replaces checkGrace while a job with Overlap has a run: see hasOverlapRun. The crontab does not
-	// wait for the end of that run, because a run on a lost mount may hang forever. The value leaves time for
-	// the next check and the move before a line that runs every minute loses its tick.
+	// overlapGrace is how long the crontab stays while a job with Overlap has a run: see hasOverlapRun. It does not
+	// wait for the end of that run, because a run on a lost mount may hang forever. The time counts from the start
+	// of the first failed check, so that the move comes before a line that runs every minute loses its tick.
 	overlapGrace = 40 * time.Second
 
 	// See nameHolder.suspectsPrograms.
@@ -43,9 +43,9 @@ type nodeCheck struct {
 	check  func(context.Context) error
 	failed chan<- struct{} // tells the nameHolder to repeat the check
 
-	running   chan struct{} // a lock that is held during a check, so that other jobs wait for its result
-	lastPass  atomic.Pointer[checkPass]
-	isFailing atomic.Bool
+	running  chan struct{} // a lock that is held during a check, so that other jobs wait for its result
+	lastPass atomic.Pointer[checkPass]
+	failedAt atomic.Pointer[time.Time] // when the first of the failed checks in a row began; nil after a pass
 
 	programsStartAt time.Time   // the time of the take-over, or of the latest @reboot start; guarded by running
 	hasPassedLater  atomic.Bool // the last successful check began at least programStartTime after programsStartAt
@@ -77,11 +77,13 @@ func (c *nodeCheck) passesFor(due time.Time) bool {
 		pass.usedAt = time.Now()
 		return true
 	}
-	if !c.isFailing.Load() && c.runLocked() != nil {
+	if !c.isFailing() && c.runLocked() != nil {
 		notify(c.failed)
 	}
-	return !c.isFailing.Load()
+	return !c.isFailing()
 }
+
+func (c *nodeCheck) isFailing() bool { return c.failedAt.Load() != nil }
 
 // repeat runs the check, whatever its last result.
 func (c *nodeCheck) repeat() error {
@@ -100,11 +102,14 @@ func (c *nodeCheck) runLocked() error {
 	if err == nil {
 		err = c.check(c.ctx)
 	}
-	if c.isFailing.Store(err != nil); err == nil {
-		c.lastPass.Store(newPass(time.Since(began)))
-		c.hasPassedLater.Store(began.Sub(c.programsStartAt) >= programStartTime)
+	if err != nil {
+		c.failedAt.CompareAndSwap(nil, &began)
+		return err
 	}
-	return err
+	c.failedAt.Store(nil)
+	c.lastPass.Store(newPass(time.Since(began)))
+	c.hasPassedLater.Store(began.Sub(c.programsStartAt) >= programStartTime)
+	return nil
 }
 
 // startChecks creates the nodeCheck of a holder whose node has an eligibility check. stop cancels any running
@@ -148,12 +153,13 @@ func (h *nameHolder) recheck(ctx context.Context) error {
 
 	// Repeat the check often at first, so that a long interval does not prolong a short failure.
 	failingFor := time.Since(h.failingSince)
-	h.recheckAt = time.After(min(h.checkInterval, max(time.Second, failingFor/4)))
-	grace := checkGrace
-	if h.hasOverlapRun() {
-		grace = overlapGrace
+	pause := min(h.checkInterval, max(time.Second, failingFor/4))
+	if left := overlapGrace - time.Since(*h.check.failedAt.Load()); left > 0 && h.hasOverlapRun() {
+		h.recheckAt = time.After(min(pause, left))
+		return nil
 	}
-	if failingFor < grace || h.suspectsPrograms() || !h.anotherNodeWaits(ctx) {
+	h.recheckAt = time.After(pause)
+	if failingFor < checkGrace || h.suspectsPrograms() || !h.anotherNodeWaits(ctx) {
 		return nil
 	}
 	if h.hasPrograms() {
