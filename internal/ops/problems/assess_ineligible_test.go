@@ -47,6 +47,7 @@ func TestRunHangsOnlyIfAFailedCheckHasLeftItBehind(t *testing.T) {
 	}{
 		"a failed check":         {moved, waiting, hang},
 		"the crontab is back":    {crontab("a#1", -5, ended(-5, "b#1", "stopped"), ended(-65, "a#1", "ineligible")), waiting, hang},
+		"a later move by hand":   {crontab("b#1", -5, ended(-5, "a#1", "moved"), ended(-9, "b#1", "moved"), ended(-65, "a#1", "ineligible")), waiting, hang},
 		"less than an hour":      {moved, `"next":"@-59","run":{"t":@-70,"n":"a#1","a":1}`, ""},
 		"no further tick":        {moved, `"run":{"t":@-70,"n":"a#1","a":1}`, ""},
 		"a paused crontab":       {paused, waiting, ""},

@@ -108,8 +108,13 @@ func hangingRun(job cron.Status, now time.Time) (_ Problem, found bool) {
 // and are not skipped. name is the status of the crontab's own id.
 func runLeftBehind(id, name highlander.IDStatus, now time.Time) Problem {
 	hasMoved := id.Holder.Node != "" && name.Holder.Since.After(id.Holder.Since)
-	move := slices.IndexFunc(name.History, func(end highlander.LeaseEnd) bool { return end.Node == id.Holder.Node })
-	isDraining := move >= 0 && name.History[move].Reason != highlander.ReasonIneligible // the drain time ends the run
+	isDraining := false // after any other move, the drain time ends the run
+	for _, end := range slices.Backward(name.History) {
+		if end.Node == id.Holder.Node && end.Time.After(id.Holder.Since) { // the first move since the job's lease began
+			isDraining = end.Reason != highlander.ReasonIneligible
+			break
+		}
+	}
 	if !hasMoved || isDraining || cronline.IsPaused(name.Checkpoint) {
 		return Problem{}
 	}
