@@ -72,7 +72,9 @@ func (r Record) isOutdated(sessions *sessionTable, ids idTable) bool {
 	if s := sessions.byKey[r.key]; s != nil {
 		// Beat grows with each renewal, so a lower Beat means an older record. Ignore a Beat of zero: the
 		// Kubernetes store keeps Beat in an annotation, which can be lost when the session ends.
-		return r.session.Beat != 0 && r.session.Beat < s.Beat
+		// The end of a session keeps its Beat and is final, so a live record with that Beat is older too.
+		isRevived := r.session.Beat == s.Beat && s.Ended && !r.session.Ended
+		return r.session.Beat != 0 && (r.session.Beat < s.Beat || isRevived)
 	}
 	id := ids[r.key]
 	return id != nil && r.id.Token < id.Token

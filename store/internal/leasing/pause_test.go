@@ -99,6 +99,25 @@ func TestPollingNodeNoticesARestoreAmongOrdinaryChanges(t *testing.T) {
 	}
 }
 
+// The session of a dead node keeps its beat, so only the loss of its end reveals the restore.
+func TestNodeNoticesARestoreThatRevivesASession(t *testing.T) {
+	s, _, b := begin(t)
+	s.actors = s.actors[1:] // a dies
+	s.advance(soon)
+	backup := s.value("node/a-1")
+	s.advance(ttl + time.Second)
+	s.expect("b")
+
+	b.watchHangs = true
+	s.edit("node/a-1", backup)
+	b.watch(false)
+	b.watchHangs = false
+	s.advance(soon)
+	if len(b.paused) != 1 {
+		t.Errorf("pauses: %+v", b.paused)
+	}
+}
+
 func TestShortLivedNodeDeletesOldSessionsThoughAPeerIsSilent(t *testing.T) {
 	s, a, _ := begin(t)
 	a.Close()
