@@ -7,6 +7,7 @@ import (
 
 	"highlander/internal/base/nodename"
 	"highlander/internal/base/safeerr"
+	"highlander/internal/crontab/cronline"
 	"highlander/internal/hooks"
 )
 
@@ -26,7 +27,9 @@ type failureCount struct {
 	Ticks int    `json:"c"`
 }
 
-func hostDigest(node string) string { return digest(nodename.Host(safeerr.Line(node, maxNodeLen))) }
+func hostDigest(node string) string {
+	return cronline.Digest(nodename.Host(safeerr.Line(node, maxNodeLen)))
+}
 
 // countFailure updates state.Failing after an attempt. A tick is counted at its first failed
 // attempt and not at its last, because the retries may continue until the next tick, and that tick

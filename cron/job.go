@@ -21,7 +21,6 @@ package cron
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -263,7 +262,7 @@ func (p *plan) setSchedule() (err error) {
 		p.schedule = inZone{p.Custom, p.Zone}
 	}
 	p.kind = cronline.KindOf(p.schedule)
-	p.digest = digest(p.text, p.Zone.String())
+	p.digest = cronline.Digest(p.text, p.Zone.String())
 	return err
 }
 
@@ -285,10 +284,3 @@ type inZone struct {
 }
 
 func (z inZone) Next(after time.Time) time.Time { return z.schedule.Next(after.In(z.zone)) }
-
-// digest returns a hash of parts, as eight hexadecimal digits. The algorithm must never change,
-// because stored states and the ids of crontab entries contain its results.
-func digest(parts ...string) string {
-	sum := sha256.Sum256([]byte(strings.Join(parts, "\x00")))
-	return fmt.Sprintf("%x", sum[:4])
-}

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"highlander/cmd/highlander/internal/cli"
-	"highlander/cmd/highlander/internal/crontab"
+	"highlander/cmd/highlander/internal/cronhost"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/internal/ops/alarm"
 )
@@ -80,7 +80,7 @@ func (f *alarmFlags) warnOfBrokenCommands(ctx context.Context, log *slog.Logger)
 			command = args[2]
 		}
 
-		if program, missing := crontab.MissingProgram(command, os.Getenv("PATH")); missing {
+		if program, missing := cronhost.MissingProgram(command, os.Getenv("PATH")); missing {
 			log.Warn("messages cannot be sent: a program is not installed here, or is not executable", "flag", flag, "program", program)
 		}
 		// With -n, the shell only parses. Its output is dropped, because it may quote a secret.

@@ -16,7 +16,7 @@ import (
 
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/cli/help"
-	"highlander/cmd/highlander/internal/crontab"
+	"highlander/cmd/highlander/internal/cronhost"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cron"
 	"highlander/gossip"
@@ -98,9 +98,9 @@ type cronFlags struct {
 	checkOnly bool
 
 	// Set by parse.
-	tab      *crontab.File // nil without --file
-	content  []byte        // of tab
-	jobs     []crontab.Job
+	tab      *cronhost.File // nil without --file
+	content  []byte         // of tab
+	jobs     []cronhost.Job
 	warnings []string // about the crontab or the schedule
 }
 
@@ -202,8 +202,8 @@ func (f *cronFlags) parseCommand(cmd *cobra.Command, args []string) error {
 		return cli.UsageErrorf("the command cannot be run: %w", err)
 	}
 
-	f.jobs = []crontab.Job{job}
-	f.warnings = crontab.ScheduleWarnings(job)
+	f.jobs = []cronhost.Job{job}
+	f.warnings = cronhost.ScheduleWarnings(job)
 	return nil
 }
 
@@ -215,7 +215,7 @@ func (f *cronFlags) parseFile(cmd *cobra.Command) error {
 		}
 	}
 	f.stateName = f.file
-	f.tab = &crontab.File{Path: f.file, Name: f.id, Zone: f.zone, CheckOnly: f.checkOnly, NewJob: f.newLineJob}
+	f.tab = &cronhost.File{Path: f.file, Name: f.id, Zone: f.zone, CheckOnly: f.checkOnly, NewJob: f.newLineJob}
 	if system, err := cmd.Flags().GetBool("system"); err == nil && cmd.Flags().Changed("system") {
 		f.tab.System = &system
 	}
@@ -226,7 +226,7 @@ func (f *cronFlags) parseFile(cmd *cobra.Command) error {
 	}
 	f.content = data
 	if f.jobs, f.warnings, err = f.tab.Parse(data); err != nil {
-		return cli.UsageErrors(crontab.SplitErrors(err))
+		return cli.UsageErrors(cronhost.SplitErrors(err))
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
-	"highlander/cmd/highlander/internal/crontab"
+	"highlander/cmd/highlander/internal/cronhost"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cron"
@@ -100,12 +100,12 @@ func (f *jobFlags) checkValues(set *pflag.FlagSet) error {
 	return nil
 }
 
-// newLineJob returns the job for a line of a crontab. It is a [crontab.File.NewJob].
-func (f *jobFlags) newLineJob(zone *time.Location, words []string) (crontab.Job, error) {
+// newLineJob returns the job for a line of a crontab. It is a [cronhost.File.NewJob].
+func (f *jobFlags) newLineJob(zone *time.Location, words []string) (cronhost.Job, error) {
 	line := *f
 	line.zone = zone
 	if err := line.override(words); err != nil {
-		return crontab.Job{}, err
+		return cronhost.Job{}, err
 	}
 	return line.newJob(), nil
 }
@@ -146,8 +146,8 @@ func flagNames(set *pflag.FlagSet) string {
 }
 
 // newJob returns a job that lacks its id, its schedule and its program.
-func (f *jobFlags) newJob() crontab.Job {
-	return crontab.Job{
+func (f *jobFlags) newJob() cronhost.Job {
+	return cronhost.Job{
 		Job: cron.Job{
 			Zone:       f.zone,
 			Overlap:    f.overlap,
@@ -169,7 +169,7 @@ func (f *jobFlags) newJob() crontab.Job {
 // parseZone reads the value of --zone. Its errors are usage errors.
 func parseZone(name string) (zone *time.Location, err error) {
 	if name = strings.TrimSpace(name); strings.EqualFold(name, "local") {
-		zone, err = crontab.HostZone()
+		zone, err = cronhost.HostZone()
 	} else {
 		zone, err = cron.LoadZone(name)
 	}

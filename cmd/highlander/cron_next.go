@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"highlander/cmd/highlander/internal/cli"
-	"highlander/cmd/highlander/internal/crontab"
+	"highlander/cmd/highlander/internal/cronhost"
 	"highlander/cron"
 	"highlander/internal/crontab/jobset"
 )
@@ -61,7 +61,7 @@ may depend on them.`,
 		flags.printNotes(cmd.ErrOrStderr())
 		for _, job := range flags.jobs {
 			job.ID = jobset.JobID(flags.id, job.ID)
-			if err := crontab.PrintTicks(cmd.OutOrStdout(), job, after, *count); err != nil {
+			if err := cronhost.PrintTicks(cmd.OutOrStdout(), job, after, *count); err != nil {
 				return err
 			}
 		}
@@ -93,14 +93,14 @@ func (f *cronFlags) parseNext(cmd *cobra.Command, args []string) error {
 	if _, err := cron.Parse(job.Schedule, job.Zone); err != nil {
 		return cli.UsageErrorf("%w", err)
 	}
-	f.jobs, f.warnings = []crontab.Job{job}, crontab.ScheduleWarnings(job)
+	f.jobs, f.warnings = []cronhost.Job{job}, cronhost.ScheduleWarnings(job)
 	return nil
 }
 
 // printNotes prints the warnings, and explains @reboot.
 func (f *cronFlags) printNotes(w io.Writer) {
 	notes := slices.Clip(f.warnings)
-	if slices.ContainsFunc(f.jobs, func(job crontab.Job) bool { return crontab.KindOf(job).RunsAtTakeOver }) {
+	if slices.ContainsFunc(f.jobs, func(job cronhost.Job) bool { return cronhost.KindOf(job).RunsAtTakeOver }) {
 		notes = append(notes, "@reboot has no ticks: such a job runs on one node, whenever that node takes it over")
 	}
 	for _, note := range notes {

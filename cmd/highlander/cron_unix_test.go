@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"highlander/cmd/highlander/internal/cli"
-	"highlander/cmd/highlander/internal/crontab"
+	"highlander/cmd/highlander/internal/cronhost"
 )
 
 // cronNext runs "cron next" for one tick of each job.
@@ -111,7 +111,7 @@ func TestFlagsInACommentApplyToOneJob(t *testing.T) {
 	again, _, err := flags.tab.Parse([]byte(text))
 	must(t, err)
 
-	for _, jobs := range [][]crontab.Job{flags.jobs, again} {
+	for _, jobs := range [][]cronhost.Job{flags.jobs, again} {
 		for i, want := range []string{"false 10m0s 1m0s 2 3s true -1ns 7s interrupt true true", "true 1h0m0s 0s 2 10s false 20s 5s terminated false false"} {
 			j := jobs[i]
 			got := fmt.Sprintln(j.Overlap, j.Timeout, j.MaxLate, j.Retries, j.RetryDelay, j.Rerun, j.Drain, j.Command.Shutdown, j.Command.StopSignal, j.RawOutput, j.NamedID)

@@ -44,7 +44,7 @@ func TestReportsHaveOnlyExportedFields(t *testing.T) {
 
 	for _, report := range []any{
 		highlander.Report{}, highlander.Status{}, highlander.Failures{}, highlander.Event{}, highlander.Condition{},
-		highlander.PanicError{}, cron.Status{}, cron.Crontab{}, gossip.View{}, store.Changes{}, store.Snapshot{}, ui.View{},
+		highlander.PanicError{}, cron.Status{}, gossip.View{}, store.Changes{}, store.Snapshot{}, ui.View{},
 	} {
 		check(reflect.TypeOf(report))
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"highlander"
-	"highlander/cmd/highlander/internal/crontab"
+	"highlander/cmd/highlander/internal/cronhost"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/guard/pool"
 	"highlander/cron"
@@ -32,10 +32,10 @@ import (
 // CronConfig says what [Cron] runs.
 type CronConfig struct {
 	ID   string // of the one job or of the crontab; empty if the crontab has no name
-	Jobs []crontab.Job
+	Jobs []cronhost.Job
 
 	// Crontab is the file that the jobs come from, or nil. Content is the text that they were made of.
-	Crontab *crontab.File
+	Crontab *cronhost.File
 	Content []byte
 
 	MaxRuns   int         // see [jobset.Config]
@@ -146,9 +146,9 @@ func (n *cronNode) serve(ctx context.Context) error {
 	n.stalls = n.node.watchStarvation(", or use --max-runs")
 	n.pacer = newStartPacer(os.DirFS("/"))
 
-	var reloader *crontab.Reloader
+	var reloader *cronhost.Reloader
 	if tab := n.cfg.Crontab; tab != nil {
-		reloader = crontab.NewReloader(tab, n.cfg.Content, n.log, n.update, n.reportReload, func(stale bool) { n.set.SetStale(stale) })
+		reloader = cronhost.NewReloader(tab, n.cfg.Content, n.log, n.update, n.reportReload, func(stale bool) { n.set.SetStale(stale) })
 	}
 	n.set = jobset.New(cluster, jobset.Config{
 		Name:    name,
@@ -188,7 +188,7 @@ func (n *cronNode) reportReload(err error) {
 }
 
 // update replaces the jobs. Calls must not overlap.
-func (n *cronNode) update(jobs []crontab.Job) {
+func (n *cronNode) update(jobs []cronhost.Job) {
 	lines := n.linesOf(jobs)
 	for _, job := range jobs {
 		n.longestStop.Store(max(n.longestStop.Load(), int64(max(job.Drain, 0)+job.Command.Shutdown)))
@@ -199,7 +199,7 @@ func (n *cronNode) update(jobs []crontab.Job) {
 }
 
 // linesOf returns jobs that run their commands on this node.
-func (n *cronNode) linesOf(jobs []crontab.Job) []jobset.Job {
+func (n *cronNode) linesOf(jobs []cronhost.Job) []jobset.Job {
 	lines := make([]jobset.Job, len(jobs))
 	for i, job := range jobs {
 		job.Run = func(ctx context.Context) error { return n.runCommand(ctx, job) }
@@ -209,7 +209,7 @@ func (n *cronNode) linesOf(jobs []crontab.Job) []jobset.Job {
 }
 
 // runCommand runs the command of a job once. It is a cron.Job.Run.
-func (n *cronNode) runCommand(ctx context.Context, job crontab.Job) error {
+func (n *cronNode) runCommand(ctx context.Context, job cronhost.Job) error {
 	lease, _ := highlander.FromContext(ctx)
 	command := job.Command
 	command.Env = jobEnviron(job, lease, cron.TickOf(ctx))
@@ -284,7 +284,7 @@ func (n *cronNode) reportStarted(ctx context.Context, pid int) {
 //
 // A job of another user inherits only variables that are known to be harmless: the credentials of
 // the cluster can be in many, such as HIGHLANDER_CLUSTER and PGPASSWORD.
-func jobEnviron(j crontab.Job, lease highlander.LeaseInfo, tick time.Time) []string {
+func jobEnviron(j cronhost.Job, lease highlander.LeaseInfo, tick time.Time) []string {
 	inherited := os.Environ()
 	if user := j.Command.User; user != nil && int(user.UID) != os.Geteuid() {
 		inherited = slices.DeleteFunc(inherited, func(variable string) bool {

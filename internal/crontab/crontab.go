@@ -1,4 +1,6 @@
-package cron
+// Package crontab parses crontab files, and derives the ids of their jobs. The result is the same on
+// every host. See docs/reference/crontab.md for the format.
+package crontab
 
 import (
 	"cmp"
@@ -10,9 +12,11 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"highlander/cron"
 )
 
-// Crontab is the content of a crontab file. See docs/reference/crontab.md for the format.
+// Crontab is the content of a crontab file.
 type Crontab struct {
 	Entries []Entry
 
@@ -52,8 +56,8 @@ func getenv(env []string, name string) string {
 	return ""
 }
 
-// CrontabFile says how to read a crontab that may have a user column.
-type CrontabFile struct {
+// Options say how to read a crontab.
+type Options struct {
 	// Zone applies to the jobs above the first CRON_TZ line; nil means UTC.
 	Zone *time.Location
 
@@ -75,9 +79,9 @@ type CrontabFile struct {
 //
 // Parse refuses a file whose entries together would have more than 64 MiB in [Entry.Env]. Each
 // variable counts as at least 64 bytes.
-func (f CrontabFile) Parse(data []byte) (Crontab, error) {
-	zone := cmp.Or(f.Zone, time.UTC)
-	p := &crontabParser{defaultZone: zone, zone: zone, variables: map[string]variable{}, warned: map[string]bool{}, errors: map[int]error{}}
+func Parse(data []byte, opts Options) (Crontab, error) {
+	zone := cmp.Or(opts.Zone, time.UTC)
+	p := &parser{defaultZone: zone, zone: zone, variables: map[string]variable{}, warned: map[string]bool{}, errors: map[int]error{}}
 	for i, line := range splitLines(data) {
 		p.line = i + 1
 		if strings.Contains(line, "\x00") { // the file is probably binary, so return only this error
@@ -93,7 +97,7 @@ func (f CrontabFile) Parse(data []byte) (Crontab, error) {
 		p.warn(p.next.flagsLine, "these flags have no effect, as no job follows; write them above its line")
 	}
 
-	if p.hasUserColumn(f) {
+	if p.hasUserColumn(opts) {
 		p.cutUserColumn()
 	}
 	p.assignIDs()
@@ -120,7 +124,7 @@ type variable struct {
 	text string // NAME=value
 }
 
-type crontabParser struct {
+type parser struct {
 	Crontab
 	defaultZone *time.Location
 	errors      map[int]error // by line number
@@ -135,13 +139,13 @@ type crontabParser struct {
 
 // fail records err as the error of a line. It does nothing if err is nil or the line already has an
 // error.
-func (p *crontabParser) fail(line int, err error) {
+func (p *parser) fail(line int, err error) {
 	if err != nil && p.errors[line] == nil {
 		p.errors[line] = err
 	}
 }
 
-func (p *crontabParser) warn(line int, text string) {
+func (p *parser) warn(line int, text string) {
 	p.Warnings = append(p.Warnings, fmt.Sprintf("line %d: %s", line, text))
 }
 
@@ -150,7 +154,7 @@ var (
 	exported   = regexp.MustCompile(`^export\s+(\w+)`)
 )
 
-func (p *crontabParser) parseLine(line string) error {
+func (p *parser) parseLine(line string) error {
 	switch {
 	case line == "":
 		return nil
@@ -168,7 +172,7 @@ func (p *crontabParser) parseLine(line string) error {
 
 // parseAssignment sets a variable for the following entries. It keeps the value out of errors and
 // warnings, because the value may be a secret.
-func (p *crontabParser) parseAssignment(name, value string) error {
+func (p *parser) parseAssignment(name, value string) error {
 	if err := checkHiddenJob(name, value); err != nil {
 		return err
 	}
@@ -180,7 +184,7 @@ func (p *crontabParser) parseAssignment(name, value string) error {
 	if name == "CRON_TZ" {
 		zone := p.defaultZone
 		if value != "" {
-			if zone, err = LoadZone(value); err != nil {
+			if zone, err = cron.LoadZone(value); err != nil {
 				return fmt.Errorf("CRON_TZ: %w", err)
 			}
 		}
@@ -196,7 +200,7 @@ func (p *crontabParser) parseAssignment(name, value string) error {
 }
 
 // copyEnv returns the variables in the order of their lines, and adds their size to p.envSize.
-func (p *crontabParser) copyEnv() (env []string) {
+func (p *parser) copyEnv() (env []string) {
 	for _, v := range slices.SortedFunc(maps.Values(p.variables), func(a, b variable) int { return a.line - b.line }) {
 		env = append(env, v.text)
 		p.envSize += max(len(v.text), minVariableSize)
@@ -229,7 +233,9 @@ func checkHiddenJob(name, value string) error {
 	return nil
 }
 
-func (p *crontabParser) warningFor(name, value string) string {
+func isWildcard(field string) bool { return field[0] == '*' || field[0] == '?' }
+
+func (p *parser) warningFor(name, value string) string {
 	switch {
 	case name == "MAILTO" && value != "":
 		return "MAILTO is ignored: the output of a job goes to the log; for a mail about failures, use --notify of highlander cron"
@@ -247,7 +253,7 @@ func (p *crontabParser) warningFor(name, value string) string {
 
 // parseEntry parses the line of a job. A user column stays in Entry.Command for now, because only
 // the whole file shows whether there is such a column.
-func (p *crontabParser) parseEntry(line string) error {
+func (p *parser) parseEntry(line string) error {
 	above := p.next
 	p.next = annotations{}
 	words, rest, err := cutJob(line)
@@ -288,7 +294,7 @@ var (
 	trailingAnnotation = regexp.MustCompile(`\s#\s*(?i:highlander)\s*:\s*--`)
 )
 
-func (p *crontabParser) checkShellSyntax(command, shellPath string) {
+func (p *parser) checkShellSyntax(command, shellPath string) {
 	shell := path.Base(shellPath)
 	if shell != "bash" && shell != "zsh" && bashRedirection.MatchString(literalText.ReplaceAllString(command, "_")) {
 		p.warn(p.line, "a POSIX shell such as dash reads &> as & and >: it puts the command in the background, "+

@@ -1,4 +1,4 @@
-package cron
+package crontab
 
 import (
 	"bytes"
@@ -7,9 +7,10 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
-	"time"
 	"unicode"
 	"unicode/utf16"
+
+	"highlander/cron"
 )
 
 // splitLines splits a crontab into trimmed lines. It accepts UTF-8, UTF-16 with a byte order mark,
@@ -57,7 +58,7 @@ func cutJob(line string) (words []string, rest string, err error) {
 		line = strings.TrimSpace(line[1:])
 	}
 	words, rest = cutWords(line, countFields(line))
-	if _, err := parseWords(words, time.UTC); err != nil {
+	if _, err := parseSchedule(words); err != nil {
 		return nil, "", err
 	}
 
@@ -69,6 +70,13 @@ func cutJob(line string) (words []string, rest string, err error) {
 		return nil, "", fmt.Errorf("command: it begins with %.40q, which looks like one more field of the schedule; remove it", first)
 	}
 	return words, rest, nil
+}
+
+// parseSchedule is [cron.Parse] for the words of a line. Its error does not quote the whole schedule,
+// because the words of a bad line may include a part of the command.
+func parseSchedule(words []string) (cron.Schedule, error) {
+	schedule, err := cron.Parse(strings.Join(words, " "), nil)
+	return schedule, errors.Unwrap(err)
 }
 
 func isMissing(command string) bool { return command == "" || command[0] == '#' }
@@ -86,7 +94,7 @@ func countFields(line string) int {
 	}
 
 	if len(words) == 7 && fieldLike.MatchString(words[6]) {
-		if _, err := parseWords(words, time.UTC); err == nil || fieldLike.MatchString(words[5]) {
+		if _, err := parseSchedule(words); err == nil || fieldLike.MatchString(words[5]) {
 			return 7
 		}
 	}

@@ -1,4 +1,4 @@
-package cron
+package crontab
 
 import (
 	"encoding/binary"
@@ -9,6 +9,8 @@ import (
 	"unicode/utf16"
 
 	"highlander"
+	"highlander/cron"
+	"highlander/internal/test/suite"
 )
 
 const sampleCrontab = `# m h dom mon dow command
@@ -36,7 +38,7 @@ func TestCrontabAsEditorsSaveIt(t *testing.T) {
 		`cat-cb42b3d9|11|@daily|Europe/Berlin|cat|"one\ntwo%\n"|" hello world "`,
 	}
 	wide, err := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune("\ufeff"+sampleCrontab)))
-	must(t, err)
+	suite.Must(t, err)
 	for name, text := range map[string]string{
 		"plain":            sampleCrontab,
 		"CRLF":             strings.ReplaceAll(sampleCrontab, "\n", "\r\n"),
@@ -47,8 +49,8 @@ func TestCrontabAsEditorsSaveIt(t *testing.T) {
 		"tabs":             strings.ReplaceAll(sampleCrontab, "30 2 * * * ", "\t30\t2  *\u00a0*\t*\t"),
 		"trailing spaces":  strings.ReplaceAll(sampleCrontab, "\n", " \n"),
 	} {
-		tab, err := CrontabFile{}.Parse([]byte(text))
-		must(t, err)
+		tab, err := Parse([]byte(text), Options{})
+		suite.Must(t, err)
 		var got []string
 		for _, e := range tab.Entries {
 			got = append(got, describe(e))
@@ -87,7 +89,7 @@ func TestBadCrontabsNameLineFieldAndCause(t *testing.T) {
 		"#id: a\n@daily true\n#id: a\n@daily false": `line 4: id "a": the job in line 2 has it, too`,
 		"@daily tr\x00ue":                           "NUL",
 	} {
-		_, err := CrontabFile{}.Parse([]byte(text))
+		_, err := Parse([]byte(text), Options{})
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "s3cret") {
 			t.Errorf("%q: error %v, want %q in it", text, err, want)
 		}
@@ -96,8 +98,8 @@ func TestBadCrontabsNameLineFieldAndCause(t *testing.T) {
 
 func idsOf(t *testing.T, lines ...string) (ids []string) {
 	t.Helper()
-	tab, err := CrontabFile{}.Parse([]byte(strings.Join(lines, "\n")))
-	must(t, err)
+	tab, err := Parse([]byte(strings.Join(lines, "\n")), Options{})
+	suite.Must(t, err)
 	for _, e := range tab.Entries {
 		ids = append(ids, e.ID)
 	}
@@ -130,7 +132,7 @@ func TestDerivedIDsDoNotDependOnTheLine(t *testing.T) {
 
 func TestAllBadLinesAreReported(t *testing.T) {
 	text := "# id: a\n@daily x\n61 * * * * x\n# id: a\n@daily y\nCRON_TZ=Mars\n@daily z\n@daily\n"
-	tab, err := CrontabFile{}.Parse([]byte(text))
+	tab, err := Parse([]byte(text), Options{})
 	var lines []string
 	for line := range strings.Lines(fmt.Sprint(err)) {
 		lines = append(lines, line[:len("line N")])
@@ -140,9 +142,9 @@ func TestAllBadLinesAreReported(t *testing.T) {
 	}
 }
 
-func mustParseCrontab(t *testing.T, text string) Crontab {
+func mustParse(t *testing.T, text string) Crontab {
 	t.Helper()
-	tab, err := CrontabFile{}.Parse([]byte(text))
+	tab, err := Parse([]byte(text), Options{})
 	if err != nil {
 		t.Fatalf("%q: %v", text, err)
 	}
@@ -166,7 +168,7 @@ func TestWhereTheScheduleEnds(t *testing.T) {
 		{"@reboot", "./warm-cache"},
 	} {
 		for _, prefix := range []string{"", "-"} {
-			tab := mustParseCrontab(t, prefix+c.schedule+" "+c.command)
+			tab := mustParse(t, prefix+c.schedule+" "+c.command)
 			if e := tab.Entries[0]; e.Schedule != c.schedule || e.Command != c.command || tab.Warnings != nil {
 				t.Errorf("%q, %q are read as %q, %q, with the warnings %q", c.schedule, c.command, e.Schedule, e.Command, tab.Warnings)
 			}
@@ -179,7 +181,7 @@ func TestValuesThatResembleAJobAreVariables(t *testing.T) {
 		"0 5 * * *", "0 0 5 * * *", "*/10 * * * * * *", "0 5 * * * ./report", "1 2 3 4 5 6 seven",
 		"runs @daily at noon", `"x 0 5 * * * ./report"`, "-Xmx1g -Dx=y",
 	} {
-		if got := mustParseCrontab(t, "X="+value+"\n@daily ./a").Entries[0].Getenv("X"); got != strings.Trim(value, `"`) {
+		if got := mustParse(t, "X="+value+"\n@daily ./a").Entries[0].Getenv("X"); got != strings.Trim(value, `"`) {
 			t.Errorf("X=%s is read as %q", value, got)
 		}
 	}
@@ -201,7 +203,7 @@ func TestCrontabWarnings(t *testing.T) {
 		"# id: warm\n# @reboot ./warm\n@daily ./a":    `line 3: this job has the id "warm" from above line 2`,
 		"# id: a\n# @reboot ./a\n# id: b\n@daily ./b": "",
 	} {
-		got := strings.Join(mustParseCrontab(t, text).Warnings, "\n")
+		got := strings.Join(mustParse(t, text).Warnings, "\n")
 		if !strings.HasPrefix(got, want) || want == "" && got != "" {
 			t.Errorf("%q: warnings %q, want %q", text, got, want)
 		}
@@ -220,7 +222,7 @@ func TestFlagsBelongToTheNextJob(t *testing.T) {
 		"# highlander: runs this file, with --spread":         "",
 		"# highlander: -- see the manual":                     "",
 	} {
-		entries := mustParseCrontab(t, above+"\n@daily ./a").Entries
+		entries := mustParse(t, above+"\n@daily ./a").Entries
 		if e := entries[len(entries)-1]; strings.Join(e.Flags, " ") != want || e.ID != plain || e.NamedID {
 			t.Errorf("below %q the job is %+v, want the flags %q", above, e, want)
 		}
@@ -231,7 +233,7 @@ func FuzzParseCrontab(f *testing.F) {
 	f.Add([]byte(sampleCrontab))
 	f.Add([]byte("\xff\xfe#\x00"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		tab, err := CrontabFile{}.Parse(data)
+		tab, err := Parse(data, Options{})
 		if err != nil {
 			for line := range strings.Lines(err.Error()) {
 				if !strings.HasPrefix(line, "line ") || strings.Contains(line, "\r") {
@@ -240,17 +242,17 @@ func FuzzParseCrontab(f *testing.F) {
 			}
 		}
 		for _, e := range tab.Entries {
-			must(t, highlander.ValidateID(e.ID))
-			_, err := Parse(e.Schedule, e.Zone)
-			must(t, err)
+			suite.Must(t, highlander.ValidateID(e.ID))
+			_, err := cron.Parse(e.Schedule, e.Zone)
+			suite.Must(t, err)
 		}
 	})
 }
 
 func TestEmptyMAILTOIsNoWarning(t *testing.T) {
 	for text, want := range map[string]int{`MAILTO=""`: 0, "MAILTO=": 0, "MAILTO = ''": 0, "MAILTO=\"\"\nMAILTO=ops": 1} {
-		tab, err := CrontabFile{}.Parse([]byte(text + "\n@daily ./report\n"))
-		must(t, err)
+		tab, err := Parse([]byte(text+"\n@daily ./report\n"), Options{})
+		suite.Must(t, err)
 		if len(tab.Warnings) != want {
 			t.Errorf("%q: warnings %q, want %d", text, tab.Warnings, want)
 		}
@@ -258,7 +260,7 @@ func TestEmptyMAILTOIsNoWarning(t *testing.T) {
 }
 
 func TestVariablesAreInTheOrderOfTheirLastAssignments(t *testing.T) {
-	tab := mustParseCrontab(t, "C=1\nB=2\nA=3\n@daily x\nC=4\n@daily y\n")
+	tab := mustParse(t, "C=1\nB=2\nA=3\n@daily x\nC=4\n@daily y\n")
 	for i, want := range [][]string{{"C=1", "B=2", "A=3"}, {"B=2", "A=3", "C=4"}} {
 		if got := tab.Entries[i].Env; !slices.Equal(got, want) {
 			t.Errorf("job %d has %q, want %q", i, got, want)
@@ -277,7 +279,7 @@ func TestCopiesOfVariablesAreLimited(t *testing.T) {
 	for _, variables := range []string{short.String(), long} {
 		text := variables + strings.Repeat("@daily x\n", 1030)
 		want := fmt.Sprintf("line %d: each job gets a copy of the variables", strings.Count(variables, "\n")+1025)
-		tab, err := CrontabFile{}.Parse([]byte(text))
+		tab, err := Parse([]byte(text), Options{})
 		if got := fmt.Sprint(err); !strings.HasPrefix(got, want) || strings.Contains(got, "\n") || len(tab.Entries) > 0 {
 			t.Errorf("%d entries and the error %q, want only %q", len(tab.Entries), got, want)
 		}

@@ -1,14 +1,14 @@
-package crontab
+package cronhost
 
 import (
 	"testing"
 
-	"highlander/cron"
+	"highlander/internal/crontab"
 )
 
 func TestDefinitionHasAllThatAFileSaysAboutAJob(t *testing.T) {
 	definitionIn := func(text string) string {
-		tab, err := cron.CrontabFile{}.Parse([]byte(text))
+		tab, err := crontab.Parse([]byte(text), crontab.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

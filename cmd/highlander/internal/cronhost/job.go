@@ -1,4 +1,4 @@
-package crontab
+package cronhost
 
 import (
 	"bufio"
@@ -14,6 +14,7 @@ import (
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cron"
 	"highlander/internal/base/safeerr"
+	"highlander/internal/crontab"
 	"highlander/internal/crontab/cronline"
 )
 
@@ -38,14 +39,14 @@ type Job struct {
 // definitionOf returns all that a file says about a job, apart from its id. It lacks the line number, and
 // whatever comes from the host or the command line, so it is the same for all copies of the file.
 // Changing it would make the copies of different releases differ.
-func definitionOf(entry cron.Entry) string {
+func definitionOf(entry crontab.Entry) string {
 	command := strings.TrimSpace(entry.User + " " + entry.Command)
 	env := slices.Sorted(slices.Values(entry.Env))
 	return strings.Join(slices.Concat([]string{entry.Schedule, command, entry.Input, strings.Join(entry.Flags, " ")}, env), "\x00")
 }
 
 // setCommand has the job run the command of an entry in its shell.
-func (j *Job) setCommand(entry cron.Entry) error {
+func (j *Job) setCommand(entry crontab.Entry) error {
 	shell := cmp.Or(entry.Getenv("SHELL"), defaultShell)
 	j.Env = append(slices.Clip(entry.Env), "SHELL="+shell)
 	j.Command.Dir = entry.Getenv("HOME")
@@ -59,7 +60,7 @@ func (j *Job) setCommand(entry cron.Entry) error {
 }
 
 // setUser has the job run as the user of an entry, if it has one. Call it after setCommand.
-func (j *Job) setUser(entry cron.Entry) error {
+func (j *Job) setUser(entry crontab.Entry) error {
 	if entry.User == "" {
 		return nil
 	}

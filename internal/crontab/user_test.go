@@ -1,8 +1,10 @@
-package cron
+package crontab
 
 import (
 	"strings"
 	"testing"
+
+	"highlander/internal/test/suite"
 )
 
 // dailyJobs returns a crontab with a job for each part of commands between " | ".
@@ -11,8 +13,8 @@ func dailyJobs(commands string) []byte {
 }
 
 // usersOf returns the users of the jobs, or "refused" if the error names the flag that decides.
-func usersOf(f CrontabFile, commands string) string {
-	tab, err := f.Parse(dailyJobs(commands))
+func usersOf(opts Options, commands string) string {
+	tab, err := Parse(dailyJobs(commands), opts)
 	switch {
 	case err != nil && strings.Contains(err.Error(), "--system or --system=false"):
 		return "refused"
@@ -61,7 +63,7 @@ func TestUserColumnIsFoundByTextAndPath(t *testing.T) {
 		{"deploy /srv/site | ./report", "", ""},
 	} {
 		for path, want := range map[string]string{"": c.inACopy, "/srv/shop": c.inACopy, "/etc/crontab": c.atSystemPath, "/etc/cron.d/shop": c.atSystemPath} {
-			if got := usersOf(CrontabFile{Path: path}, c.commands); got != want {
+			if got := usersOf(Options{Path: path}, c.commands); got != want {
 				t.Errorf("%q at %q: users %q, want %q", c.commands, path, got, want)
 			}
 		}
@@ -78,7 +80,7 @@ func TestSystemOverridesTextAndPath(t *testing.T) {
 		{true, "root", `line 1: command: it is missing; write it after the user "root"`},
 		{true, "KEY=s3cret ./a", "line 1: user: a name such as www-data is required"},
 	} {
-		if got := usersOf(CrontabFile{System: &c.system, Path: "/etc/crontab"}, c.commands); !strings.HasPrefix(got, c.want) || c.want == "" && got != "" {
+		if got := usersOf(Options{System: &c.system, Path: "/etc/crontab"}, c.commands); !strings.HasPrefix(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%q with System %v: %q, want %q", c.commands, c.system, got, c.want)
 		}
 	}
@@ -86,8 +88,8 @@ func TestSystemOverridesTextAndPath(t *testing.T) {
 
 func TestIDsOfASystemCrontab(t *testing.T) {
 	parse := func(system bool) []Entry {
-		tab, err := CrontabFile{System: &system}.Parse(dailyJobs("root cd /srv && ./clean | nobody cd /srv && ./clean | shop /srv/sweep &"))
-		must(t, err)
+		tab, err := Parse(dailyJobs("root cd /srv && ./clean | nobody cd /srv && ./clean | shop /srv/sweep &"), Options{System: &system})
+		suite.Must(t, err)
 		return tab.Entries
 	}
 

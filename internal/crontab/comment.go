@@ -1,4 +1,4 @@
-package cron
+package crontab
 
 import (
 	"cmp"
@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"highlander"
 	"highlander/internal/crontab/cronline"
@@ -34,7 +33,7 @@ var (
 	almostFlags = regexp.MustCompile(`^(?i:highlander)(?:\s+--|\s*:\s*)(?:overlap|timeout|max-late|retries|rerun|raw-output)\b`)
 )
 
-func (p *crontabParser) parseComment(text string) error {
+func (p *parser) parseComment(text string) error {
 	if m := idComment.FindStringSubmatch(text); m != nil {
 		id, err := unquote(strings.TrimSpace(m[1]))
 		if err = cmp.Or(err, highlander.ValidateID(id)); err != nil {
@@ -59,7 +58,7 @@ func (p *crontabParser) parseComment(text string) error {
 // skipDisabledJob handles a comment that is a job which has been commented out. The "# id:" and "#
 // highlander:" comments above it were meant for that job, so skipDisabledJob discards their
 // settings, which would otherwise apply to the next job.
-func (p *crontabParser) skipDisabledJob(comment string) {
+func (p *parser) skipDisabledJob(comment string) {
 	if startsWithClassicSchedule(comment) {
 		p.next = annotations{}
 		return
@@ -80,7 +79,8 @@ func (p *crontabParser) skipDisabledJob(comment string) {
 // classicField matches a field of a schedule that uses none of the extensions ?, L, W, # and 0/15.
 var classicField = func() *regexp.Regexp {
 	values := []string{`\d+`}
-	for _, name := range slices.Concat(monthField.names, weekdayField.names) {
+	for name := range strings.FieldsSeq(`january february march april may june july august september october november december
+		sunday monday tuesday wednesday thursday friday saturday`) {
 		values = append(values, name, name[:3])
 	}
 	value := "(" + strings.Join(values, "|") + ")"
@@ -91,7 +91,7 @@ var classicField = func() *regexp.Regexp {
 // startsWithClassicSchedule reports whether text begins with a schedule that release 0.2 accepts.
 func startsWithClassicSchedule(text string) bool {
 	words, _ := cutWords(text, min(countFields(text), 5))
-	schedule, err := parseWords(words, time.UTC)
+	schedule, err := parseSchedule(words)
 	if err != nil || cronline.KindOf(schedule).RunsAtTakeOver {
 		return false
 	}

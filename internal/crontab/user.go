@@ -1,4 +1,4 @@
-package cron
+package crontab
 
 import (
 	"errors"
@@ -123,9 +123,9 @@ func isCommonProgram(word string) bool {
 
 // hasUserColumn reports whether the file has a user column, judging by all of its entries. It
 // records an error for a line that is ambiguous or contradicts the others.
-func (p *crontabParser) hasUserColumn(f CrontabFile) bool {
-	if f.System != nil {
-		return *f.System
+func (p *parser) hasUserColumn(opts Options) bool {
+	if opts.System != nil {
+		return *opts.System
 	}
 	byKind := map[firstWord][]Entry{}
 	for _, e := range p.Entries {
@@ -147,7 +147,7 @@ func (p *crontabParser) hasUserColumn(f CrontabFile) bool {
 	case has(notUser):
 		return false
 
-	case isSystemPath(f.Path):
+	case isSystemPath(opts.Path):
 		return has(probablyUser) || !has(probablyProgram) && has(perhapsUser)
 
 	case has(probablyUser):
@@ -165,7 +165,7 @@ func isSystemPath(file string) bool {
 }
 
 // cutUserColumn moves the first word of each command to Entry.User.
-func (p *crontabParser) cutUserColumn() {
+func (p *parser) cutUserColumn() {
 	for i := range p.Entries {
 		e := &p.Entries[i]
 		e.User, e.Command = cutWord(e.Command)

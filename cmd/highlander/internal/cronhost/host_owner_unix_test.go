@@ -1,6 +1,6 @@
 //go:build unix
 
-package crontab
+package cronhost
 
 import (
 	"errors"

@@ -1,4 +1,4 @@
-package cron
+package crontab
 
 import (
 	"cmp"
@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"highlander/internal/crontab/cronline"
 )
 
 // assignIDs derives an id for each entry that has no id comment. The id does not depend on the
@@ -16,7 +18,7 @@ import (
 // numbered in the order of the file.
 //
 // All releases must derive the same ids, because a job that had two ids would run twice.
-func (p *crontabParser) assignIDs() {
+func (p *parser) assignIDs() {
 	entries := p.Entries
 	alike := map[string]int{}
 	for _, e := range entries {
@@ -68,7 +70,7 @@ func candidateIDs(e Entry) []string {
 	command := []string{strings.Join(strings.Fields(text), " "), e.Input}
 	scheduled := slices.Concat(command, []string{e.Schedule, e.Getenv("CRON_TZ")})
 	whole := slices.Concat(scheduled, []string{""}, slices.Sorted(slices.Values(e.Env)))
-	return []string{prefix + digest(command...), prefix + digest(scheduled...), prefix + digest(whole...)}
+	return []string{prefix + cronline.Digest(command...), prefix + cronline.Digest(scheduled...), prefix + cronline.Digest(whole...)}
 }
 
 var (

@@ -1,6 +1,6 @@
-// Package crontab loads a crontab file for "highlander cron", checks its jobs against this host, and
-// reloads it. Package cron parses the syntax.
-package crontab
+// Package cronhost loads a crontab file for "highlander cron", checks its jobs against this host, and
+// reloads it. Package crontab parses the syntax.
+package cronhost
 
 import (
 	"cmp"
@@ -16,8 +16,8 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/daemonclient"
-	"highlander/cron"
 	"highlander/internal/base/safeerr"
+	"highlander/internal/crontab"
 	"highlander/internal/crontab/cronline"
 	"highlander/internal/crontab/jobset"
 )
@@ -70,7 +70,7 @@ func (f *File) read() ([]byte, error) {
 // for each bad line, which begins with the name of the file.
 func (f *File) Parse(data []byte) (jobs []Job, warnings []string, err error) {
 	path, _ := filepath.Abs(f.Path) // without a path, the text decides
-	tab, err := cron.CrontabFile{Zone: f.Zone, System: f.System, Path: filepath.ToSlash(path)}.Parse(data)
+	tab, err := crontab.Parse(data, crontab.Options{Zone: f.Zone, System: f.System, Path: filepath.ToSlash(path)})
 	b := &jobBuilder{file: f, warnings: tab.Warnings, errs: SplitErrors(err)}
 	for _, entry := range tab.Entries {
 		job, err := b.build(entry)
@@ -164,11 +164,11 @@ type jobBuilder struct {
 	usesDefaultZone bool
 }
 
-func (b *jobBuilder) warn(entry cron.Entry, warning string) {
+func (b *jobBuilder) warn(entry crontab.Entry, warning string) {
 	b.warnings = append(b.warnings, fmt.Sprintf("line %d: %s", entry.Line, warning))
 }
 
-func (b *jobBuilder) build(entry cron.Entry) (Job, error) {
+func (b *jobBuilder) build(entry crontab.Entry) (Job, error) {
 	job, err := b.file.NewJob(entry.Zone, entry.Flags)
 	if err != nil {
 		return Job{}, fmt.Errorf("the flags above it: %w", err)
@@ -207,7 +207,7 @@ func (b *jobBuilder) build(entry cron.Entry) (Job, error) {
 
 // checkProgram warns of a program that is not installed. It refuses one that is evidently a user
 // column which the text of the file did not reveal, as no run could succeed.
-func (b *jobBuilder) checkProgram(entry cron.Entry) error {
+func (b *jobBuilder) checkProgram(entry crontab.Entry) error {
 	program, missing := MissingProgram(entry.Command, cmp.Or(entry.Getenv("PATH"), os.Getenv("PATH")))
 	if !missing {
 		return nil

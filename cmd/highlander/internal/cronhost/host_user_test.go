@@ -1,4 +1,4 @@
-package crontab
+package cronhost
 
 import (
 	"slices"
