@@ -39,7 +39,7 @@ func (m *stateMachine) countFailure(run *entry) {
 	switch {
 	case run.Outcome == Succeeded:
 		m.Failing = failureCount{}
-	case run.Outcome == Interrupted || run.Manual || m.plan.failures(run) > 1:
+	case run.Outcome == Interrupted || run.Manual || run.Failures > 1:
 	case m.Failing.Host == hostDigest(run.Node):
 		m.Failing.Ticks++
 	default:

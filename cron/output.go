@@ -29,9 +29,8 @@ const (
 	minOutputLen = 160
 )
 
-// runOutput has the last lines that an attempt has printed. Tick and Attempt identify that attempt.
-// They are needed because holders of releases up to 0.4 preserve state.Output without ever clearing
-// it, so the text may belong to an old run.
+// runOutput has the last lines that an attempt has printed. Tick and Attempt identify that attempt
+// among the open runs and the results.
 type runOutput struct {
 	Tick    unixMilli `json:"t"`
 	Attempt int       `json:"a"`

@@ -397,23 +397,11 @@ func (p *plan) retryPause(run *entry) (pause time.Duration, again bool) {
 		return 0, p.Rerun && run.Attempts-run.Failures <= maxReruns
 	}
 
-	failures := p.failures(run)
 	pause = p.RetryDelay
-	for n := 1; n < failures && pause < maxRetryDelay; n++ {
+	for n := 1; n < run.Failures && pause < maxRetryDelay; n++ {
 		pause = min(2*pause, maxRetryDelay)
 	}
-	return pause, failures <= p.Retries
-}
-
-// failures returns the number of failed or timed-out attempts of a run whose last attempt has
-// failed or timed out. Without Job.Rerun, an interrupted attempt ends its run, so that number
-// equals Attempts. Attempts is preferred then, because holders of release 0.2 do not update
-// Failures.
-func (p *plan) failures(run *entry) int {
-	if p.Rerun {
-		return run.Failures
-	}
-	return run.Attempts
+	return pause, run.Failures <= p.Retries
 }
 
 // closeRun makes the result of a run final: it moves the run from the open runs to state.Results,
@@ -519,7 +507,7 @@ func (m *stateMachine) record(e entry) {
 		}
 	}
 	m.Results = slices.Insert(m.Results, 0, e)
-	m.LastSuccess = m.lastSuccess()
+	m.noteSuccess(e)
 	m.Results = m.Results[:min(len(m.Results), MaxResults)]
 }
 

@@ -189,11 +189,3 @@ func TestLastSuccessOutlastsTheResultsAndTheHolder(t *testing.T) {
 		}
 	})
 }
-
-func TestLastSuccessUnderAnOlderHolderIsTakenFromTheResults(t *testing.T) {
-	status, err := DecodeStatus([]byte(`{"cron":1,"last":"2027-03-01T00:00:00Z","ok_at":7,"results":[{"t":1000,"l":5,"d":20,"a":1,"o":"succeeded"}]}`))
-	must(t, err)
-	if got := status.LastSuccess.UnixMilli(); got != 1025 {
-		t.Errorf("the last success is at %d ms", got)
-	}
-}
