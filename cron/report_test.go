@@ -249,13 +249,6 @@ func TestReportCannotGiveBackAnAttemptThatHasStarted(t *testing.T) {
 	if !m.isRunning() {
 		t.Errorf("a repeated report has given the run back: %+v", m.Run)
 	}
-
-	// A node of release 0.2 has rerun the tick, and kept its key.
-	m.Run.Key, m.Run.Attempts = first.key, 2
-	m.applyReport(now, first)
-	if !m.isRunning() {
-		t.Errorf("a report on the first attempt has given the second back: %+v", m.Run)
-	}
 }
 
 func TestWaitForAReportDoesNotBeginAnewWithEachHolder(t *testing.T) {

@@ -68,7 +68,7 @@ func TestStopEndsARunThatIsDraining(t *testing.T) {
 	})
 }
 
-// Nodes of earlier releases store and report a stop only as this text.
+// A stop is stored and reported only as this text.
 func TestStopIsDecodedFromItsText(t *testing.T) {
 	for cause, want := range map[string]bool{"stopped by an operator": true, "lease lost": false} {
 		s, err := decodeState([]byte(`{"cron":1,"last":"2027-03-01T00:00:00Z","run":{"t":1,"a":1,"o":"interrupted","e":"` + cause + `"}}`))

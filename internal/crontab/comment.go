@@ -67,9 +67,9 @@ func (p *parser) skipDisabledJob(comment string) {
 		return
 	}
 
-	// The commented-out job has a schedule that release 0.2 does not accept. That release takes it
-	// for an ordinary comment, and so gives the id from the "# id:" comment above it to the next
-	// job. Keep the id and only warn, because all releases must derive the same ids.
+	// The commented-out job uses an extension of the schedule, or @reboot. The id from the "# id:"
+	// comment above such a job goes to the next job, whose state is stored under that id. So keep the
+	// id, and only warn.
 	p.next.flags = nil
 	if p.next.id != "" {
 		p.next.idWarning = fmt.Sprintf("this job has the id %q from above line %d; if that id belongs to the job that is commented out there, remove it", p.next.id, p.line)
@@ -88,7 +88,8 @@ var classicField = func() *regexp.Regexp {
 	return regexp.MustCompile(fmt.Sprintf(`^(?i:%[1]s(,%[1]s)*)$`, item))
 }()
 
-// startsWithClassicSchedule reports whether text begins with a schedule that release 0.2 accepts.
+// startsWithClassicSchedule reports whether text begins with five classic fields, or with a
+// macro other than @reboot.
 func startsWithClassicSchedule(text string) bool {
 	words, _ := cutWords(text, min(countFields(text), 5))
 	schedule, err := parseSchedule(words)

@@ -72,8 +72,9 @@ func (r removedJob) compare(job Job) (shared, different int) {
 	return shared, total - 2*shared
 }
 
-// sharedWords scores the similarity of job to a job r that was saved by release 0.3 or 0.4. Those
-// releases store no Origin.Parts, so it compares the program's name in the ids, and Origin.Words.
+// sharedWords scores the similarity of job to a job r that has no Origin.Parts, because they did not
+// fit into its state, or release 0.3 or 0.4 has stored it. It compares the program's name in the
+// ids, and Origin.Words.
 //
 // Words that contain a slash count only if r has no line number, which release 0.3 does not store.
 // A path whose folder was edited has a new hash, so it can match a bit of Words only by accident.

@@ -111,7 +111,7 @@ func (f *File) LogJobs(log *slog.Logger, jobs []Job, warnings []string) {
 		log.Warn("check the crontab", "file", f.Path, "warning", warning)
 	}
 
-	// Only warn, unlike cron: a refusal would stop crontabs that run under earlier releases.
+	// Unlike cron, highlander runs such a file.
 	if e, found := findExposure(f.Path); found {
 		log.Warn("other users can change the crontab, and so run commands as highlander's user", "file", f.Path, "cause", e.cause, "remedy", e.remedy)
 	}
