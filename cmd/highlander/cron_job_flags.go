@@ -17,6 +17,7 @@ import (
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cron"
+	"highlander/internal/crontab/jobset"
 	"highlander/internal/hooks"
 )
 
@@ -148,7 +149,7 @@ func flagNames(set *pflag.FlagSet) string {
 // newJob returns a job that lacks its id, its schedule and its program.
 func (f *jobFlags) newJob() cronhost.Job {
 	return cronhost.Job{
-		Job: cron.Job{
+		Job: jobset.Job{Job: cron.Job{
 			Zone:       f.zone,
 			Overlap:    f.overlap,
 			MaxLate:    f.maxLate,
@@ -158,7 +159,7 @@ func (f *jobFlags) newJob() cronhost.Job {
 			Retries:    f.retries,
 			RetryDelay: f.retryDelay,
 			Rerun:      f.rerun,
-		},
+		}},
 		ZoneGiven:     f.zoneGiven,
 		Command:       guard.Command{StopSignal: f.stopSignal, Shutdown: f.shutdown},
 		RawOutput:     f.rawOutput,

@@ -23,7 +23,7 @@ func often(id string, d time.Duration) Job {
 // release returns the line "backup" with its command in the folder of a release.
 func release(name string, takes time.Duration) Job {
 	job := often(name, takes)
-	job.Command, job.Drain = "/srv/"+name+"/backup --all", 3*time.Hour
+	job.Text, job.Drain = "/srv/"+name+"/backup --all", 3*time.Hour
 	return job
 }
 

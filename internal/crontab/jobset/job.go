@@ -12,10 +12,10 @@ import (
 type Job struct {
 	cron.Job
 
-	// A named crontab uses Command and Env to match an edited crontab line with the job that it
+	// A named crontab uses Text and Env to match an edited crontab line with the job that it
 	// replaces. Only hashes of them are stored.
-	Command string
-	Env     []string
+	Text string   // what follows the schedule
+	Env  []string // the variables of the command, beyond those that it inherits
 
 	// Source is stored in the job's state. It is shown in the status, and its line number breaks
 	// ties when edited crontab lines are matched with removed jobs.
@@ -50,7 +50,7 @@ func (j Job) originIn(name string) cronline.Origin {
 	}
 
 	words := j.words()
-	return cronline.Origin{Crontab: name, Command: cronline.Digest(j.Command), Parts: encodeParts(words), Words: encodeWords(words)}
+	return cronline.Origin{Crontab: name, Command: cronline.Digest(j.Text), Parts: encodeParts(words), Words: encodeWords(words)}
 }
 
 // hasFormerID reports whether an edit has changed the job's id, and the job is still served under

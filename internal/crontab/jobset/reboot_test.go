@@ -19,7 +19,7 @@ import (
 func daemons(t *testing.T) func(id string) Job {
 	var running atomic.Int32
 	return func(id string) Job {
-		return Job{Command: "./" + id, Job: cron.Job{ID: id, Schedule: "@reboot", Run: func(ctx context.Context) error {
+		return Job{Text: "./" + id, Job: cron.Job{ID: id, Schedule: "@reboot", Run: func(ctx context.Context) error {
 			defer running.Add(-1)
 			if running.Add(1) > 1 {
 				t.Error("two daemons run")

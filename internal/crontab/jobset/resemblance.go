@@ -20,7 +20,7 @@ const (
 // words returns the texts by which an edited crontab line is matched with a removed job: the words
 // of the command, the variables, and the schedule with its zone.
 func (j Job) words() []string {
-	return slices.Concat(strings.Fields(j.Command), j.Env, []string{j.Schedule + " " + j.Zone.String()})
+	return slices.Concat(strings.Fields(j.Text), j.Env, []string{j.Schedule + " " + j.Zone.String()})
 }
 
 // encodeParts returns the value of Origin.Parts. It splits the words at slashes, and concatenates

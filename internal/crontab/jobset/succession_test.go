@@ -173,7 +173,7 @@ func TestTickThatOnlyAnotherRemovedLineHasStartedIsMissed(t *testing.T) {
 		b := w.serve("b", old, behind)
 
 		w.until("1h10m")
-		behind.ID, behind.Command = "edited", "./behind >> log"
+		behind.ID, behind.Text = "edited", "./behind >> log"
 		b.reload(behind)
 		w.until("1h20m")
 		w.expectStarts("old@01:00/b")
@@ -241,7 +241,7 @@ func TestLinesWithOneCommandKeepTheirOwnPauses(t *testing.T) {
 func TestOnlyTheEditedLineCatchesUp(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		before, after, added := old, edited, hourly("added", 0)
-		before.Command, after.Command, added.Command = "php artisan mail", "php artisan mail >> log 2>&1", "php artisan purge"
+		before.Text, after.Text, added.Text = "php artisan mail", "php artisan mail >> log 2>&1", "php artisan purge"
 		a := w.serve("a", before)
 		w.until("30m")
 		a.stop()
@@ -303,7 +303,7 @@ func TestLineThatStillHasItsFormerIDStaysPausedWhenItIsEdited(t *testing.T) {
 		a.reload(named)
 		must(t, w.client.Pause(t.Context(), "shop/slow"))
 
-		named.Command += " --fixed"
+		named.Text += " --fixed"
 		w.serve("b", named)
 		a.stop()
 		w.until("3h10m")

@@ -121,7 +121,7 @@ func (r *replica) cutOff() (heal func()) {
 
 // hourly returns a line whose runs take d.
 func hourly(id string, d time.Duration) Job {
-	return Job{Command: "./" + id, Job: cron.Job{ID: id, Schedule: "@hourly", Run: func(ctx context.Context) error {
+	return Job{Text: "./" + id, Job: cron.Job{ID: id, Schedule: "@hourly", Run: func(ctx context.Context) error {
 		select {
 		case <-time.After(d):
 		case <-ctx.Done():

@@ -223,7 +223,7 @@ func serveCrontab(t *testing.T, cluster highlander.Cluster, runs *runLog, ids ..
 			schedule = "5 * * * *"
 		}
 		job := cron.Job{ID: id, Schedule: schedule, Zone: time.UTC, Run: func(ctx context.Context) error { return runs.run(ctx, command) }}
-		jobs = append(jobs, jobset.Job{Job: job, Command: command})
+		jobs = append(jobs, jobset.Job{Job: job, Text: command})
 	}
 	set := jobset.New(cluster, jobset.Config{Name: crontabName, Logger: suite.Logger()})
 	set.Update(jobs)

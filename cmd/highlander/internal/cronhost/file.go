@@ -68,6 +68,9 @@ func (f *File) read() ([]byte, error) {
 
 // Parse returns the jobs of a crontab, whose ids lack its name. The error joins one error
 // for each bad line, which begins with the name of the file.
+//
+// The start of "highlander cron", each reload and "cron next" all call Parse, so it is the place for
+// refusals and warnings about a crontab.
 func (f *File) Parse(data []byte) (jobs []Job, warnings []string, err error) {
 	path, _ := filepath.Abs(f.Path) // without a path, the text decides
 	tab, err := crontab.Parse(data, crontab.Options{Zone: f.Zone, System: f.System, Path: filepath.ToSlash(path)})

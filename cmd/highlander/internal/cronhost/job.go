@@ -16,24 +16,19 @@ import (
 	"highlander/internal/base/safeerr"
 	"highlander/internal/crontab"
 	"highlander/internal/crontab/cronline"
+	"highlander/internal/crontab/jobset"
 )
 
 // Job is a job that runs a command. It lacks Run and Logger.
 type Job struct {
-	cron.Job
+	jobset.Job
+	NamedID   bool // its id comes from an id comment
 	ZoneGiven bool // a flag has set Zone
 
 	Command       guard.Command
-	Env           []string // beyond what it inherits
-	Input         string   // its standard input, from the text after a %
+	Input         string // its standard input, from the text after a %
 	RawOutput     bool
 	PrivateOutput bool
-
-	// These are set for a line of a crontab.
-	Source     cronline.Source
-	Text       string // what follows the schedule
-	Definition string // see definitionOf
-	NamedID    bool   // its id comes from an id comment
 }
 
 // definitionOf returns all that a file says about a job, apart from its id. It lacks the line number, and

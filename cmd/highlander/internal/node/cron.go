@@ -203,7 +203,7 @@ func (n *cronNode) linesOf(jobs []cronhost.Job) []jobset.Job {
 	lines := make([]jobset.Job, len(jobs))
 	for i, job := range jobs {
 		job.Run = func(ctx context.Context) error { return n.runCommand(ctx, job) }
-		lines[i] = jobset.Job{Job: job.Job, Command: job.Text, Env: job.Env, Source: job.Source, Definition: job.Definition}
+		lines[i] = job.Job
 	}
 	return lines
 }
