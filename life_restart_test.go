@@ -14,6 +14,7 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/highlandertest"
+	"highlander/internal/crontab/jobstatus"
 )
 
 var errBoom = errors.New("boom")
@@ -319,7 +320,7 @@ func TestNilPointerAsTheErrorOfAJobIsAFailedRun(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			node := highlandertest.New().Node("a")
 			_, _ = serveFor(t, cron.Wrap(node, cron.Job{ID: "x", Schedule: "@hourly", Run: fail}), 90*time.Minute)
-			if status, err := cron.DecodeStatus(idStatus(t, node).Checkpoint); err != nil || status.Counts.Failed != 1 {
+			if status, err := jobstatus.Decode(idStatus(t, node).Checkpoint); err != nil || status.Counts.Failed != 1 {
 				t.Errorf("%s: %+v, %v; want one failed run", name, status.Counts, err)
 			}
 		})

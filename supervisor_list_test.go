@@ -13,6 +13,7 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/highlandertest"
+	"highlander/internal/crontab/jobstatus"
 	"highlander/internal/test/suite"
 	"highlander/store/storetest"
 )
@@ -76,7 +77,7 @@ func TestJobMayRemoveItself(t *testing.T) {
 
 		report, err := node.(highlander.Inspector).Inspect(t.Context())
 		suite.Must(t, err)
-		status, err := cron.DecodeStatus(report.IDs[0].Checkpoint)
+		status, err := jobstatus.Decode(report.IDs[0].Checkpoint)
 		suite.Must(t, err)
 		if run, _ := status.LastRun(); run.Outcome != cron.Succeeded {
 			t.Errorf("the run is recorded as %+v", run)

@@ -17,6 +17,7 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/internal/crontab/jobset"
+	"highlander/internal/crontab/jobstatus"
 	"highlander/internal/test/suite"
 	"highlander/store"
 	"highlander/store/storetest"
@@ -159,7 +160,7 @@ func testNamedCrontabIsContinued(t *testing.T, file, writer string) {
 			"failing": {Failed: 4, Missed: 1},
 			"paused":  {Succeeded: 2},
 		} {
-			status, err := cron.DecodeStatus(ids[id].Checkpoint)
+			status, err := jobstatus.Decode(ids[id].Checkpoint)
 			must(t, err)
 			if status.Counts != want {
 				t.Errorf("%s has the counts %+v, want %+v", id, status.Counts, want)

@@ -10,6 +10,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
+	"highlander/internal/crontab/jobstatus"
 	"highlander/internal/test/suite"
 )
 
@@ -72,7 +73,7 @@ func expectHosts(t *testing.T, j *Journal, id, want string) {
 
 func expectCounts(t *testing.T, j *Journal, id string, want cron.Counts) {
 	t.Helper()
-	status, err := cron.DecodeStatus(last(j.Snapshots).Status(id).Checkpoint)
+	status, err := jobstatus.Decode(last(j.Snapshots).Status(id).Checkpoint)
 	if err != nil || status.Counts != want {
 		t.Errorf("%s has %s, %v; want %s", id, describe(status.Counts), err, describe(want))
 	}

@@ -14,6 +14,7 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cron"
+	"highlander/internal/crontab/jobstatus"
 	"highlander/internal/test/suite"
 )
 
@@ -49,7 +50,7 @@ func TestCrontabForgetsNothingWhenItsOnlyNodeIsKilled(t *testing.T) {
 			}
 			var err error
 			status = ids[i]
-			job, err = cron.DecodeStatus(status.Checkpoint)
+			job, err = jobstatus.Decode(status.Checkpoint)
 			return err == nil && condition(job)
 		})
 		return status, job

@@ -14,6 +14,7 @@ import (
 	"highlander/cron"
 	"highlander/internal/crontab/cronline"
 	"highlander/internal/crontab/jobset"
+	"highlander/internal/crontab/jobstatus"
 	"highlander/internal/ops/problems"
 )
 
@@ -48,7 +49,7 @@ func NewJobList(report highlander.Report, ids []string, now time.Time) JobList {
 	assessment := problems.Assess(report, now)
 	list.CrontabProblems = assessment.CrontabProblems(ids)
 	for _, id := range report.IDs {
-		status, err := cron.DecodeStatus(id.Checkpoint)
+		status, err := jobstatus.Decode(id.Checkpoint)
 		isWanted := len(ids) == 0 || slices.Contains(ids, id.ID) || slices.Contains(ids, status.Crontab)
 		if errors.Is(err, cron.ErrNotJob) || !isWanted {
 			continue
@@ -71,7 +72,7 @@ func NewJobList(report highlander.Report, ids []string, now time.Time) JobList {
 // IsJobOrCrontab reports whether an id is a job or the name of a crontab.
 func IsJobOrCrontab(report highlander.Report, id string) bool {
 	checkpoint := checkpointOf(report, id)
-	_, err := cron.DecodeStatus(checkpoint)
+	_, err := jobstatus.Decode(checkpoint)
 	hasCopy := func(m highlander.Member) bool { // a crontab that has always been empty has no checkpoint
 		c, _ := jobset.CopyOn(m)
 		return id != "" && c.Name == id
