@@ -7,6 +7,7 @@ require (
 	go.uber.org/goleak v1.3.0 // for package highlandertest; three years old
 	golang.org/x/net v0.57.0 // as memberlist requires
 	golang.org/x/sys v0.47.0 // as memberlist requires
+	golang.org/x/text v0.40.0 // as golang.org/x/net requires
 	pgregory.net/rapid v1.0.0 // only for tests, so the first stable release
 )
 

@@ -52,6 +52,32 @@ func TestKeysInEveryForm(t *testing.T) {
 	}
 }
 
+// Nodes that read different keys from the same file would form separate clusters.
+func TestOddKeyFileGivesItsKeyOrAnError(t *testing.T) {
+	path, text := filepath.Join(t.TempDir(), "key"), hex.EncodeToString(sampleKey)
+	wide := strings.Join(strings.Split(text, ""), "\x00") + "\x00"
+	for _, test := range []struct {
+		name, content string
+		isAccepted    bool
+	}{
+		{"comment in Latin-1", "# cl\xe9\n" + text, true},
+		{"mark within the key", text[:32] + "\ufeff" + text[32:], true},
+		{"Latin-1 within the key", text[:32] + "\xe9" + text[32:], false},
+		{"binary", string(sampleKey), false},
+		{"binary that begins like UTF-16", "\xff\xfe" + string(sampleKey[2:]), false},
+		{"UTF-16 without a mark", wide, false},
+		{"UTF-16 with half a character", "\xff\xfe" + wide + "\n", false},
+	} {
+		if err := os.WriteFile(path, []byte(test.content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		keys, err := readKeyFile(path)
+		if (err == nil) != test.isAccepted || err == nil && !reflect.DeepEqual(keys, [][]byte{sampleKey}) {
+			t.Errorf("%s: %x, %v", test.name, keys, err)
+		}
+	}
+}
+
 func TestMisplacedKeyIsNotShown(t *testing.T) {
 	key := base64.StdEncoding.EncodeToString(sampleKey)
 	for _, test := range []struct{ env, query, want string }{
@@ -89,7 +115,8 @@ func FuzzKeys(f *testing.F) {
 		f.Add([]byte(text))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		keys, err := parseKeys(string(smallfile.Decode(data)))
+		decoded, _ := smallfile.Decode(data)
+		keys, err := parseKeys(string(decoded))
 		if (err == nil) != (len(keys) > 0) || (Config{Keys: keys}).checkKeys() != nil {
 			t.Fatalf("%x, %v", keys, err)
 		}

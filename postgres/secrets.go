@@ -22,6 +22,9 @@ import (
 type secrets struct {
 	passfile []byte             // nil if there is none
 	client   *clientCertificate // nil if pgx reads the certificate and its key
+
+	// Why the passfile or sslrootcert is unusable. The connection may not need the file.
+	passfileErr, rootsErr error
 }
 
 // apply does what pgx would have done with the files.
@@ -29,13 +32,15 @@ func (s *secrets) apply(c *pgx.ConnConfig) error {
 	if s.passfile != nil && c.Password == "" {
 		c.Password = s.findPassword(c)
 	}
-	if s.client == nil || c.SSLCertMode == "disable" {
-		return nil
-	}
-
 	for _, host := range hostsOf(c) {
 		if host.TLSConfig == nil {
 			continue
+		}
+		if s.rootsErr != nil {
+			return s.rootsErr
+		}
+		if s.client == nil || c.SSLCertMode == "disable" {
+			return nil
 		}
 		cert, err := s.client.load()
 		if err != nil {
@@ -64,11 +69,11 @@ type clientCertificate struct {
 }
 
 func (c *clientCertificate) load() (tls.Certificate, error) {
-	cert, err := readPEM(c.certPath)
+	cert, err := smallfile.ReadPEM(c.certPath)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	key, err := readPEM(c.keyPath)
+	key, err := smallfile.ReadPEM(c.keyPath)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
@@ -76,13 +81,6 @@ func (c *clientCertificate) load() (tls.Certificate, error) {
 		return tls.Certificate{}, err
 	}
 	return tls.X509KeyPair(cert, key)
-}
-
-func readPEM(path string) ([]byte, error) {
-	if repaired := repairFile(path, true); repaired != nil {
-		return repaired, nil
-	}
-	return smallfile.ReadRaw(path, smallfile.MaxPEM)
 }
 
 //nolint:staticcheck // this deprecated encryption is the one that pgx supports

@@ -38,15 +38,13 @@ func inUTF16(order binary.AppendByteOrder, text string) string {
 func savedForms(text string) map[string]string {
 	crlf := strings.ReplaceAll(text, "\n", "\r\n")
 	return map[string]string{
-		"clean":                 text,
-		"no final line break":   strings.TrimSuffix(text, "\n"),
-		"blank lines":           " \n" + text + "\n  ",
-		"CRLF":                  crlf,
-		"CR":                    strings.ReplaceAll(text, "\n", "\r"),
-		"byte order mark":       "\ufeff" + crlf,
-		"PowerShell":            inUTF16(binary.LittleEndian, "\ufeff"+crlf),
-		"UTF-16BE":              inUTF16(binary.BigEndian, "\ufeff"+text),
-		"UTF-16 without a mark": inUTF16(binary.LittleEndian, text),
+		"clean":               text,
+		"no final line break": strings.TrimSuffix(text, "\n"),
+		"blank lines":         " \n" + text + "\n  ",
+		"CRLF":                crlf,
+		"byte order mark":     "\ufeff" + crlf,
+		"PowerShell":          inUTF16(binary.LittleEndian, "\ufeff"+crlf),
+		"UTF-16BE":            inUTF16(binary.BigEndian, "\ufeff"+text),
 	}
 }
 
@@ -55,6 +53,31 @@ func TestPasswordFilesInEveryForm(t *testing.T) {
 	for form, text := range savedForms(want + "\n") {
 		if got, err := smallfile.Password(write(t, text)); got != want || err != nil {
 			t.Errorf("%s: %q, %v", form, got, err)
+		}
+	}
+}
+
+func TestPasswordKeepsBytesThatAreNotUTF8(t *testing.T) {
+	for _, want := range []string{"p\xe4ss", "\xff", "pass\ufffd"} {
+		for _, text := range []string{want, want + "\r", "\ufeff" + want + "\r\n"} {
+			if got, err := smallfile.Password(write(t, text)); got != want || err != nil {
+				t.Errorf("%q: %q, %v", text, got, err)
+			}
+		}
+	}
+}
+
+func TestFileThatIsNotTextIsRefused(t *testing.T) {
+	const notText = "it has a NUL byte; want text in UTF-8, or in UTF-16 with a byte order mark"
+	for _, test := range []struct{ name, text, want string }{
+		{"UTF-16LE without a mark", inUTF16(binary.LittleEndian, "s3cret"), notText},
+		{"UTF-16BE without a mark", inUTF16(binary.BigEndian, "s3cret"), notText},
+		{"UTF-32", "\xff\xfe\x00\x00s\x00\x00\x00", notText},
+		{"half a character", inUTF16(binary.LittleEndian, "\ufeffs3cret") + "\n", "it ends in the middle of a UTF-16 character; save it again, preferably in UTF-8"},
+	} {
+		path := write(t, test.text)
+		if _, err := smallfile.Password(path); err == nil || err.Error() != "password-file: read "+path+": "+test.want {
+			t.Errorf("%s: %v", test.name, err)
 		}
 	}
 }
@@ -103,16 +126,48 @@ func TestPEMFilesInEveryForm(t *testing.T) {
 
 	all := cert + key + other
 	forms := savedForms(all)
-	forms["indented"] = "  " + strings.ReplaceAll(all, "\n", " \n\t")
-	forms["one line"] = strings.ReplaceAll(all, "\n", " ")
-	forms["as in JSON"] = `"` + strings.ReplaceAll(all, "\n", `\n`) + `"`
-	forms["concatenated"] = "\ufeff" + strings.TrimSpace(cert) + "\ufeff" + key + "\ufeff" + other
-	forms["with comments"] = "Bag Attributes\n" + all + "# " + disabled
+	forms["concatenated"] = "\ufeff" + cert + "\ufeff" + key + "\ufeff" + other
+	forms["with comments"] = "Bag Attributes\n" + all + "# " + disabled + "# " + strings.ReplaceAll(disabled, "\n", "\n# ")
 	for form, text := range forms {
 		path := write(t, text)
 		var config tls.Config
 		if err := (smallfile.TLS{CA: path, Cert: path, Key: path}).Apply(&config); err != nil || !config.RootCAs.Equal(want) {
 			t.Errorf("%s: other roots, or %v", form, err)
+		}
+	}
+}
+
+func TestDamagedPEMIsRefused(t *testing.T) {
+	cert, key := newPair(t)
+	other, _ := newPair(t)
+	lines := strings.SplitAfter(other, "\n")
+	block, _ := pem.Decode([]byte(other))
+	const (
+		damaged = "a PEM block is damaged; want complete blocks with their original line breaks and no indentation"
+		notText = "it has a NUL byte; want PEM text in UTF-8, or in UTF-16 with a byte order mark"
+	)
+	for _, test := range []struct{ name, text, want string }{
+		{"indented", "  " + strings.ReplaceAll(other, "\n", "\n  "), damaged},
+		{"one line", strings.ReplaceAll(other, "\n", " "), damaged},
+		{"as in JSON", strings.ReplaceAll(other, "\n", `\n`), damaged},
+		{"CR", strings.ReplaceAll(other, "\n", "\r"), damaged},
+		{"joined blocks", strings.TrimSpace(other) + other, damaged},
+		{"no beginning", other[1:], damaged},
+		{"no end", other[:len(other)/2], damaged},
+		{"lost line", strings.Replace(other, lines[2], "", 1), damaged},
+		{"not base64", strings.Replace(other, lines[2], "!"+lines[2], 1), damaged},
+		{"UTF-16 without a mark", inUTF16(binary.LittleEndian, other), notText},
+		{"DER", string(block.Bytes), notText},
+	} {
+		good := write(t, cert+key)
+		for _, bad := range []string{write(t, test.text), write(t, cert+key+test.text)} {
+			for param, files := range map[string]smallfile.TLS{
+				"ca-file": {CA: bad}, "cert-file": {Cert: bad, Key: good}, "key-file": {Cert: good, Key: bad},
+			} {
+				if err := files.Apply(new(tls.Config)); err == nil || err.Error() != param+": read "+bad+": "+test.want {
+					t.Errorf("%s as %s: %v", test.name, param, err)
+				}
+			}
 		}
 	}
 }
