@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"highlander/cron"
+	"highlander/internal/connect/smallfile"
 )
 
 // Crontab is the content of a crontab file.
@@ -80,12 +81,18 @@ type Options struct {
 // Parse refuses a file whose entries together would have more than 64 MiB in [Entry.Env]. Each
 // variable counts as at least 64 bytes.
 func Parse(data []byte, opts Options) (Crontab, error) {
+	text, err := smallfile.Decode(data)
+	lines := splitLines(string(text))
+	if err != nil {
+		return Crontab{}, errors.Join(fmt.Errorf("line %d: %w", len(lines), err))
+	}
+
 	zone := cmp.Or(opts.Zone, time.UTC)
 	p := &parser{defaultZone: zone, zone: zone, variables: map[string]variable{}, warned: map[string]bool{}, errors: map[int]error{}}
-	for i, line := range splitLines(data) {
+	for i, line := range lines {
 		p.line = i + 1
-		if strings.Contains(line, "\x00") { // the file is probably binary, so return only this error
-			return Crontab{}, errors.Join(fmt.Errorf("line %d: it has a NUL byte; a text file in UTF-8 is required", p.line))
+		if strings.Contains(line, "\x00") { // the other lines are probably not text either, so return only this error
+			return Crontab{}, errors.Join(fmt.Errorf("line %d: %w", p.line, smallfile.ErrNotText))
 		}
 		p.fail(p.line, p.parseLine(line))
 		if p.envSize > maxEnvSize {

@@ -64,6 +64,18 @@ func TestCrontabAsEditorsSaveIt(t *testing.T) {
 	}
 }
 
+func TestBytesOfACommandAreKept(t *testing.T) {
+	for command, id := range map[string]string{"echo caf\xe9": "echo-8cb755d5", "echo a\ufeffb": "echo-9232cfd1"} {
+		for _, mark := range []string{"", "\ufeff"} {
+			tab, err := Parse([]byte(mark+"@daily "+command), Options{})
+			suite.Must(t, err)
+			if e := tab.Entries[0]; e.Command != command || e.ID != id {
+				t.Errorf("%q: the command is %q, and the id %s", mark+command, e.Command, e.ID)
+			}
+		}
+	}
+}
+
 func TestBadCrontabsNameLineFieldAndCause(t *testing.T) {
 	for text, want := range map[string]string{
 		"\n\n0 25 * * * true":                       `line 3: hour "25": 0 to 23`,
@@ -88,6 +100,8 @@ func TestBadCrontabsNameLineFieldAndCause(t *testing.T) {
 		"# id:\n@daily true":                        "line 1: id comment",
 		"#id: a\n@daily true\n#id: a\n@daily false": `line 4: id "a": the job in line 2 has it, too`,
 		"@daily tr\x00ue":                           "NUL",
+		"#\x00\n\x00":                               "line 1: it has a NUL byte; want text in UTF-8, or in UTF-16 with a byte order mark",
+		"\xff\xfe#\x00\n\x00x":                      "line 2: it ends in the middle of a UTF-16 character",
 	} {
 		_, err := Parse([]byte(text), Options{})
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "s3cret") {

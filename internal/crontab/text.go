@@ -1,30 +1,18 @@
 package crontab
 
 import (
-	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"regexp"
 	"strings"
 	"unicode"
-	"unicode/utf16"
 
 	"highlander/cron"
 )
 
-// splitLines splits a crontab into trimmed lines. It accepts UTF-8, UTF-16 with a byte order mark,
-// and the line ends of Unix, Windows and classic Mac OS.
-func splitLines(data []byte) []string {
-	text := string(data)
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		if len(data) >= 2 && order.Uint16(data) == 0xfeff {
-			units := make([]uint16, len(data)/2)
-			_ = binary.Read(bytes.NewReader(data), order, units) // cannot fail, because units is sized to fit data
-			text = string(utf16.Decode(units))
-		}
-	}
-
+// splitLines splits a crontab into trimmed lines. It accepts the line ends of Unix, Windows and
+// classic Mac OS.
+func splitLines(text string) []string {
 	lines := regexp.MustCompile(`\r*\n|\r`).Split(strings.TrimSuffix(text, "\x1a"), -1)
 	for i, line := range lines {
 		// Any line can begin with a byte order mark, because files may have been concatenated.

@@ -21,7 +21,7 @@ var (
 func ReadPEM(path string) ([]byte, error) {
 	text, err := Read(path, MaxPEM)
 	switch {
-	case errors.Is(err, errNotText):
+	case errors.Is(err, ErrNotText):
 		return nil, &fs.PathError{Op: "read", Path: path, Err: errNotPEM}
 	case err == nil && hasDamagedBlock(text):
 		return nil, &fs.PathError{Op: "read", Path: path, Err: errDamagedPEM}
