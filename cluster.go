@@ -1,19 +1,23 @@
 package highlander
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"highlander/internal/base/safeerr"
+	"highlander/internal/hooks"
 )
 
 // Cluster is where leases come from: a server, or package gossip, memory or
 // highlandertest. One Cluster per process serves all its ids. All
 // methods may be called concurrently.
+//
+// Only the packages of this project implement Cluster and [Lease], and a release may add methods to
+// them. To support another server, implement [highlander/store.Store]. To change the behaviour of a
+// cluster in a test, embed it in a struct and override a method.
 type Cluster interface {
 	// Node returns the name of this node, unique per start, as Holder.Node
 	// shows it to others.
@@ -35,10 +39,63 @@ type Cluster interface {
 	// Holders returns all holders this node knows of, sorted by id.
 	Holders(ctx context.Context) ([]Holder, error)
 
+	// Members returns the nodes that this node knows to be in the cluster, sorted by name. A
+	// cluster on a server lists a node only after that node has called Acquire, has failed an
+	// eligibility check, or has been asked by a readiness probe.
+	Members(ctx context.Context) ([]Member, error)
+
+	Mover
+	Inspector
+
+	// Send sends a message to the holder of id, which receives it from [LeaseInfo.Messages]. The
+	// message must be 1 to [MaxMessageLen] bytes of UTF-8 without control characters. Send returns
+	// when the cluster has accepted it. The error matches [ErrNotHeld] if the id has no holder.
+	//
+	// An accepted message can still be lost, for example when the holder changes or another message
+	// follows immediately. So check that the message had its effect, and send it again if not.
+	Send(ctx context.Context, id, message string) error
+
 	// Close ends every lease of this node and every waiting Acquire, then
 	// leaves the cluster. It is idempotent. Stop the children first, with the
 	// context of their Serve: Close does not wait for them.
 	Close() error
+
+	linked
+}
+
+// linked is embedded under this name, so that the documentation leaves it out.
+type linked = hooks.Linked
+
+// Mover is the part of a [Cluster] that lets any node request the hand-over of an id, for example
+// before maintenance.
+type Mover interface {
+	// Move asks the holder of id to hand it over to the node whose name is to. The part of the name
+	// from "#" on may be left out. If to is empty, the standby that is next in line gets the id.
+	//
+	// Move returns when the cluster has accepted the request, without waiting for the hand-over. It
+	// fails if the id has no holder, with an error that matches [ErrNotHeld], or if there is no
+	// node to hand the id over to. If the named node exists but does not wait for the id, an
+	// embedded cluster returns an error. A cluster on a server does so if the node fails its
+	// eligibility check, and otherwise gives the id to another node.
+	Move(ctx context.Context, id, to string) error
+}
+
+// Inspector is the part of a [Cluster] that keeps the state and the history of its ids, including
+// ids that no node holds now.
+type Inspector interface {
+	// Inspect returns the members of the cluster, and every id that was ever held and has not
+	// been forgotten. It also lists the ids for which a member fails its eligibility check.
+	Inspect(ctx context.Context) (Report, error)
+
+	// Forget removes an id that has no holder from the results of Inspect. The error matches
+	// [ErrHeld] if the id has a holder, and [ErrUnknownID] if it was never held or is forgotten. If the
+	// id is used again, its fencing tokens continue to grow, and a scheduled job begins with its
+	// next tick and without its failures. A paused job stays paused.
+	//
+	// Except in package memory, Forget frees no space, because the token and the checkpoint stay on
+	// the server and in the memory of every node. So do not use an id for each order, request or
+	// other short-lived key.
+	Forget(ctx context.Context, id string) error
 }
 
 // AcquireOptions are the options of one Acquire.
@@ -56,8 +113,7 @@ type AcquireOptions struct {
 	// holder should release it soon. It may be called more than once, and must not block.
 	OnMove func()
 
-	// Placement ranks this node among the nodes that wait for the id. A cluster that does not
-	// implement [Placer] ignores it.
+	// Placement ranks this node among the nodes that wait for the id.
 	Placement Placement
 }
 
@@ -71,6 +127,38 @@ func (o AcquireOptions) Validate() error {
 		return fmt.Errorf("AcquireOptions.StopWithin is %v; it must not be negative", o.StopWithin)
 	}
 	return o.Placement.validate()
+}
+
+// Placement ranks a node among the standbys of an id. The cluster uses it only to choose the next
+// holder and to request hand-overs, and never takes a lease away. The cluster prefers, in this
+// order:
+//
+//  1. a node that has not just given the id up (see GoLastFor), and does not keep losing its connection;
+//  2. the node with the higher Priority;
+//  3. with Spread, the node that holds fewer ids that have Spread set;
+//  4. the node that it would choose without placement.
+//
+// The zero value states no preference.
+type Placement struct {
+	// Priority ranks the standbys of the id: the highest priority gets the lease next.
+	Priority int64
+
+	// PreemptAfter is how long this node waits before the cluster asks a holder with a lower
+	// Priority to hand the id over. Zero turns preemption off.
+	PreemptAfter time.Duration
+
+	// Spread distributes the ids that have Spread set evenly over the nodes that wait for them.
+	// Once the set of nodes has been stable for ten seconds, the cluster requests
+	// hand-overs to the nodes that hold too few of these ids.
+	Spread bool
+
+	// GoLastFor is how long this node ranks behind all other standbys and causes no hand-over to
+	// itself. Set it when the node has just given the id up.
+	GoLastFor time.Duration
+}
+
+func (p Placement) validate() error {
+	return cmp.Or(notNegative("Placement.PreemptAfter", p.PreemptAfter), notNegative("Placement.GoLastFor", p.GoLastFor))
 }
 
 // Holder is who has the lease of an id.
@@ -109,6 +197,48 @@ type Lease interface {
 	// idempotent. The caller's child must have returned. An error means that
 	// others may have to wait for the lease to run out; this node has given it up anyway.
 	Release(ctx context.Context) error
+
+	// Save replaces the checkpoint of the id, as [LeaseInfo.Save] does. It works until the lease is
+	// released or has expired.
+	Save(ctx context.Context, data []byte) error
+
+	// Load returns the checkpoint of the id, as [LeaseInfo.Load] does.
+	Load(ctx context.Context) ([]byte, error)
+
+	// Messages returns the channel on which the messages of [Cluster.Send] arrive. Every call returns
+	// the same channel, which is never closed. The channel buffers a few messages; when it is full,
+	// further messages are dropped.
+	Messages() <-chan string
+
+	singletonLease
+}
+
+// singletonLease has the methods of a [Lease] that only singletons and jobs need.
+type singletonLease interface {
+	hooks.Lease
+
+	// SetCondition replaces the condition of the lease. It does not wait for the cluster, but the
+	// new condition takes effect before a later call of [Lease.Release] does.
+	SetCondition(Condition)
+
+	// InheritedFailure returns the [IDStatus.Failure] with which the lease has begun, or nil.
+	InheritedFailure() *Failure
+}
+
+// Condition is the state of a child, as a [Singleton] reports it to the cluster for
+// [Inspector.Inspect]. A new lease starts with the zero value.
+type Condition struct {
+	// Reason is recorded in [IDStatus.History] when the lease is released. If it is empty,
+	// [ReasonStopped] is recorded. [ReasonFinished] also puts the id into the state [IDFinished]
+	// while the lease is still held.
+	Reason Reason
+
+	// Failures is how often the child has failed in a row on this node.
+	Failures int
+
+	// Failure replaces [IDStatus.Failure]. If it is nil, the stored failure stays as it is. A
+	// Failure with a zero Time removes the stored failure.
+	Failure *Failure
 }
 
 // Why a child must stop: context.Cause of the child's context is one of these. All of
@@ -155,6 +285,9 @@ var (
 	// Singleton.Move when this node does not run the child.
 	ErrNotHeld = errors.New("highlander: the id is not held")
 
+	// ErrUnknownID is returned by [Inspector.Forget] for an id that the cluster does not list.
+	ErrUnknownID = errors.New("highlander: the id is not known")
+
 	// ErrClosed is returned by the methods of a Cluster that was closed.
 	ErrClosed = errors.New("highlander: cluster closed")
 
@@ -186,8 +319,13 @@ func (e *PanicError) Unwrap() error {
 	return safeerr.Of(err)
 }
 
-// MaxIDLen is the length of the longest id, in bytes.
-const MaxIDLen = 255
+// The largest sizes of what a program passes to a cluster, in bytes.
+const (
+	MaxIDLen         = 255
+	MaxMetaLen       = 512                    // of ChildSpec.Meta
+	MaxMessageLen    = hooks.MaxMessageLen    // 128
+	MaxCheckpointLen = hooks.MaxCheckpointLen // 2,048
+)
 
 // ValidateID returns an error, in one line, if an id is not valid. The error matches
 // [ErrInvalidID]. Clusters call ValidateID first in Acquire and Lookup.
@@ -198,37 +336,19 @@ func ValidateID(id string) error {
 	case len(id) > MaxIDLen:
 		return fmt.Errorf("%w %.20q...: it has %d bytes; at most %d are allowed", ErrInvalidID, id, len(id), MaxIDLen)
 	}
-	if err := checkText(id); err != nil {
+	if err := hooks.CheckText(id); err != nil {
 		return fmt.Errorf("%w %q: %w", ErrInvalidID, id, err)
 	}
 	return nil
 }
-
-// MaxMetaLen is the length of the longest ChildSpec.Meta, in bytes of UTF-8
-// without control characters.
-const MaxMetaLen = 512
 
 // validateMeta returns an error, in one line, if a Meta is not valid.
 func validateMeta(meta string) error {
 	if len(meta) > MaxMetaLen {
 		return fmt.Errorf("it has %d bytes; at most %d are allowed", len(meta), MaxMetaLen)
 	}
-	if err := checkText(meta); err != nil {
+	if err := hooks.CheckText(meta); err != nil {
 		return fmt.Errorf("%.60q: %w", meta, err)
-	}
-	return nil
-}
-
-// checkText returns an error for text that servers refuse to store or that
-// would break a line of a log or a table.
-func checkText(s string) error {
-	if !utf8.ValidString(s) {
-		return errors.New("it is not UTF-8")
-	}
-	for _, r := range s {
-		if unicode.IsControl(r) {
-			return fmt.Errorf("control character %U is not allowed", r)
-		}
 	}
 	return nil
 }

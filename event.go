@@ -160,7 +160,7 @@ func (l *life) emit(kind EventKind, err error, attrs ...slog.Attr) {
 	if l.held != nil {
 		event.Token = l.held.lease.Token()
 		attrs = append(attrs, slog.Uint64("token", event.Token))
-		if cause := hooks.LossCause(l.held.lease); kind == EventLost && cause != "" {
+		if cause := l.held.lease.LossCause(); kind == EventLost && cause != "" {
 			attrs = append(attrs, slog.String("server", string(cause)))
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"highlander/internal/connect/servererr"
 	"highlander/internal/hooks"
 )
 
@@ -23,6 +24,7 @@ func (s *Singleton) ReportAtOnce() {
 
 // endedLease is a lease that was lost.
 type endedLease struct {
+	Lease
 	done chan struct{}
 }
 
@@ -36,6 +38,8 @@ func (l endedLease) Token() uint64                 { return 1 }
 func (l endedLease) Done() <-chan struct{}         { return l.done }
 func (l endedLease) Err() error                    { return ErrConflict }
 func (l endedLease) Expires() time.Time            { return time.Time{} }
+func (l endedLease) LossCause() servererr.Cause    { return "" }
+func (l endedLease) SetCondition(Condition)        {}
 func (l endedLease) Release(context.Context) error { return nil }
 
 // The child returned before it was told to stop, so it is done, though the

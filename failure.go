@@ -49,12 +49,6 @@ type Failure struct {
 	Stuck bool `json:"stuck,omitempty"`
 }
 
-// failureInheritor is an optional interface of a Lease whose cluster keeps [Condition.Failure].
-type failureInheritor interface {
-	// InheritedFailure returns the [IDStatus.Failure] with which the lease has begun, or nil.
-	InheritedFailure() *Failure
-}
-
 // The longest texts of a Failure. It has to fit into the record of an id, beside the history.
 const (
 	maxFailureErrorLen    = 240

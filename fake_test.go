@@ -11,6 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"highlander/highlandertest"
+	"highlander/internal/hooks"
+
 	"highlander"
 )
 
@@ -84,6 +87,8 @@ func (tl *timeline) mustBe(t *testing.T, want string) {
 // them on the timeline. It is for tests that control every step of a lease; the
 // others use highlandertest.
 type fakeCluster struct {
+	highlander.Cluster // for the methods that no test controls
+
 	tl       *timeline
 	grants   chan *fakeLease
 	closed   chan struct{}
@@ -97,7 +102,7 @@ type fakeCluster struct {
 }
 
 func newFakeCluster(tl *timeline) *fakeCluster {
-	return &fakeCluster{tl: tl, grants: make(chan *fakeLease), closed: make(chan struct{})}
+	return &fakeCluster{Cluster: highlandertest.New().Node("here"), tl: tl, grants: make(chan *fakeLease), closed: make(chan struct{})}
 }
 
 func (c *fakeCluster) Node() string { return "here" }
@@ -160,7 +165,13 @@ func (c *fakeCluster) tryGrant() *fakeLease {
 	}
 }
 
+// uncalled supplies the methods of a lease that no test calls.
+type uncalled struct{ highlander.Lease }
+
 type fakeLease struct {
+	uncalled
+	hooks.NoServer
+
 	cluster *fakeCluster
 	life    context.Context // ends with the lease
 	end     context.CancelFunc
@@ -204,6 +215,10 @@ func (l *fakeLease) Token() uint64 {
 	defer l.mu.Unlock()
 	return l.token
 }
+
+func (*fakeLease) SetCondition(highlander.Condition) {}
+
+func (*fakeLease) InheritedFailure() *highlander.Failure { return nil }
 
 func (l *fakeLease) Done() <-chan struct{} { return l.life.Done() }
 

@@ -2,8 +2,9 @@ package highlander
 
 import (
 	"context"
-	"reflect"
 	"sync"
+
+	"highlander/internal/hooks"
 )
 
 // localLeases has the leases of all singletons of this process.
@@ -18,19 +19,13 @@ type leaseBook struct {
 	watchers map[localID]map[chan struct{}]bool // of ids without a holder
 }
 
-// localID is an id on one node. In tests, the nodes of different clusters may have the same name.
+// localID is an id on one node.
 type localID struct {
-	cluster  Cluster // nil if its type cannot be the key of a map
-	node, id string
+	node *hooks.Node
+	id   string
 }
 
-func (l *life) localID() localID {
-	key := localID{node: l.node, id: l.spec.ID}
-	if reflect.ValueOf(l.cluster).Comparable() {
-		key.cluster = l.cluster
-	}
-	return key
-}
+func (l *life) localID() localID { return localID{hooks.NodeOf(l.cluster), l.spec.ID} }
 
 func (b *leaseBook) add(id localID) {
 	b.mu.Lock()

@@ -2,24 +2,12 @@ package highlander_test
 
 import (
 	"context"
-	"errors"
 	"testing"
 	"testing/synctest"
 
 	"highlander"
 	"highlander/highlandertest"
 )
-
-// plainCluster hides the optional interfaces of a cluster and its leases.
-type plainCluster struct{ highlander.Cluster }
-
-func (c plainCluster) Acquire(ctx context.Context, id string, opts highlander.AcquireOptions) (highlander.Lease, error) {
-	lease, err := c.Cluster.Acquire(ctx, id, opts)
-	if err != nil {
-		return nil, err
-	}
-	return struct{ highlander.Lease }{lease}, nil
-}
 
 func TestChildThatStopsSavesForTheNextOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -61,7 +49,7 @@ func TestDrainingChildGetsMessagesAndLearnsOfALoss(t *testing.T) {
 		}()
 		synctest.Wait()
 		stop()
-		if err := c.Node("b").(highlander.MessageSender).Send(t.Context(), "worker", "hello"); err != nil {
+		if err := c.Node("b").Send(t.Context(), "worker", "hello"); err != nil {
 			t.Fatal(err)
 		}
 		if message := <-seen; message != "hello" {
@@ -79,16 +67,10 @@ func TestDrainingChildGetsMessagesAndLearnsOfALoss(t *testing.T) {
 	})
 }
 
-func TestCheckpointNeedsALeaseThatHasOne(t *testing.T) {
-	err := highlander.Run(t.Context(), plainCluster{highlandertest.New().Node("a")}, "worker", func(ctx context.Context) error {
-		lease, _ := highlander.FromContext(ctx)
-		if _, err := lease.Load(ctx); !errors.Is(err, errors.ErrUnsupported) || lease.Messages() != nil {
-			t.Errorf("Load returns %v, and Messages %v", err, lease.Messages())
-		}
-		return lease.Save(ctx, nil)
-	})
-	mustMatch(t, err, errors.ErrUnsupported)
-
+func TestCheckpointAndMessagesNeedALease(t *testing.T) {
 	outside, _ := highlander.FromContext(t.Context())
 	mustMatch(t, outside.Save(t.Context(), nil), highlander.ErrNotHeld)
+	if outside.Messages() != nil {
+		t.Error("there are messages outside of a child")
+	}
 }

@@ -305,7 +305,7 @@ func (c *eventCounts) option() highlander.Option {
 func failuresOf(t *testing.T, c highlander.Cluster) int {
 	t.Helper()
 	synctest.Wait()
-	report, err := c.(highlander.Inspector).Inspect(t.Context())
+	report, err := c.Inspect(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -32,7 +32,7 @@ type failingReplicas struct {
 
 func serveFailing(t *testing.T, nodes int, spec highlander.ChildSpec, opts ...highlander.Option) *failingReplicas {
 	r := &failingReplicas{t: t, cluster: highlandertest.New()}
-	r.viewer = r.cluster.Node("viewer").(highlander.Inspector)
+	r.viewer = r.cluster.Node("viewer")
 	ctx := hooks.WithAlarm(t.Context(), func(_ context.Context, _ string, f highlander.Failure, _ bool) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -170,7 +170,7 @@ func onBothClusters(t *testing.T, test func(t *testing.T, open nodeOpener)) {
 // mustReport checks the state of the only id, its failures, and the reasons in its history.
 func mustReport(t *testing.T, c highlander.Cluster, want string) {
 	t.Helper()
-	report, err := c.(highlander.Inspector).Inspect(t.Context())
+	report, err := c.Inspect(t.Context())
 	if err != nil || len(report.IDs) != 1 {
 		t.Fatalf("Inspect returns %+v, %v", report, err)
 	}

@@ -22,7 +22,7 @@ const checkErrorInterval = time.Minute
 func (l *life) ineligible(err error, hasLeftJob bool) step {
 	return func() step {
 		l.show(Ineligible, nil)
-		defer hooks.SetIneligible(l.cluster, l.spec.ID, nil)
+		defer hooks.NodeOf(l.cluster).SetIneligible(l.spec.ID, nil)
 		var publishedAt time.Time
 		for began := time.Now(); err != nil; {
 			pause := l.options.eligibility.Interval
@@ -38,10 +38,10 @@ func (l *life) ineligible(err error, hasLeftJob bool) step {
 
 			switch {
 			case errors.As(err, new(hooks.AsideError)): // the hint of its revision says more
-				hooks.SetIneligible(l.cluster, l.spec.ID, nil)
+				hooks.NodeOf(l.cluster).SetIneligible(l.spec.ID, nil)
 				publishedAt = time.Time{}
 			case time.Since(publishedAt) >= checkErrorInterval:
-				hooks.SetIneligible(l.cluster, l.spec.ID, err)
+				hooks.NodeOf(l.cluster).SetIneligible(l.spec.ID, err)
 				publishedAt = time.Now()
 			}
 

@@ -49,7 +49,7 @@ func (f fleet) start(host string, v *volume, opts ...highlander.Option) (stop fu
 }
 
 func (f fleet) inspect() highlander.Report {
-	report, err := f.open("operator").(highlander.Inspector).Inspect(f.t.Context())
+	report, err := f.open("operator").Inspect(f.t.Context())
 	suite.Must(f.t, err)
 	return report
 }
@@ -153,7 +153,7 @@ func TestMoveToAnIneligibleNodeIsRefusedUntilItsCheckPasses(t *testing.T) {
 		f.start("c", v)
 		before := f.inspect()
 		members := slices.DeleteFunc(before.Members, func(m highlander.Member) bool { return m.Hint == "" })
-		target, operator := members[0].Node, open("operator").(highlander.Mover)
+		target, operator := members[0].Node, open("operator")
 
 		err := operator.Move(t.Context(), "x", target)
 		time.Sleep(time.Minute)

@@ -126,8 +126,8 @@ func (l *life) exitUnlessReturned() {
 func (l *life) stopWithin() time.Duration {
 	shutdown := l.shutdownAfterLoss()
 	needed := max(shutdown+l.margin(), shutdown) // the sum overflows if Shutdown is "for ever"
-	if limiter, ok := l.cluster.(StopLimiter); ok {
-		return min(needed, limiter.MaxStopWithin())
+	if limit := hooks.NodeOf(l.cluster).MaxStopWithin; limit > 0 {
+		return min(needed, limit)
 	}
 	return needed
 }

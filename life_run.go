@@ -6,14 +6,13 @@ import (
 	"log/slog"
 	"time"
 
-	"highlander/internal/connect/servererr"
 	"highlander/internal/hooks"
 )
 
 // starting starts the child, unless the lease or ctx has ended, or this node is not eligible.
 func (l *life) starting() step {
 	ineligible := l.checkEligibility(l.ctx) // first: the lease may end while it runs
-	l.held.confirm(l.ctx)                   // the switch handles a false result: the lease or ctx has ended
+	l.held.lease.Confirm(l.ctx)             // the switch handles a false result: the lease or ctx has ended
 	switch {
 	case l.leaseEnded():
 		l.emit(EventLost, l.lossCause())
@@ -21,7 +20,7 @@ func (l *life) starting() step {
 	case l.ctx.Err() != nil:
 		l.err = l.interrupted()
 		return l.releasing
-	case l.isRidingOut():
+	case l.held.lease.IsRidingOut():
 		l.held.setCondition(cmp.Or(l.held.reason, ReasonDisconnected))
 		l.emit(EventLost, ErrLeaseLost)
 		return l.lost
@@ -40,12 +39,6 @@ func (l *life) starting() step {
 	l.held.reason = ""
 	l.held.setCondition("")
 	return l.running
-}
-
-// isRidingOut reports whether the lease only outlasts an outage: see [hooks.ServerLease].
-func (l *life) isRidingOut() bool {
-	lease, ok := l.held.lease.(hooks.ServerLease)
-	return ok && lease.IsRidingOut()
 }
 
 // treeLink connects one run of the child to the supervisors within it.
@@ -100,22 +93,13 @@ func (l *life) service() Service {
 
 	control := hooks.Control{
 		State:            l.leaseInfo(),
-		Pinner:           unpinnable{},
-		IsLost:           func(string) bool { return false },
-		LossCause:        func() servererr.Cause { return hooks.LossCause(h.lease) },
+		Lease:            h.lease,
 		CheckEligibility: l.checkEligibilityForRun,
 		ReportRun:        func(end hooks.RunEnd) { l.reportRunEnd(h, end) },
 		InheritFailures:  func(runs hooks.FailedRuns) { h.update(func(s *failureSeries) { s.inherit(runs) }) },
 	}
 	if e := l.options.eligibility; e != nil {
 		control.EligibilityInterval = e.Interval
-	}
-	if lease, ok := h.lease.(hooks.JobLease); ok {
-		control.Pinner = lease
-		control.WasForgotten = lease.WasForgotten()
-	}
-	if lease, ok := h.lease.(hooks.ServerLease); ok {
-		control.IsLost = lease.IsLost
 	}
 	return ServiceFunc(func(ctx context.Context) error { return job.Serve(ctx, control) })
 }

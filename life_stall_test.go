@@ -19,7 +19,7 @@ func (l *fakeLease) stall() (confirm func()) {
 	return func() { close(doubt) }
 }
 
-// Confirm implements hooks.Confirmer.
+// Confirm implements hooks.Lease.
 func (l *fakeLease) Confirm(ctx context.Context) bool {
 	l.mu.Lock()
 	doubt := l.doubt

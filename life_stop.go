@@ -185,7 +185,7 @@ func (l *life) demote() {
 
 // release tells the cluster that the lease is free, and waits for the answer until the node's deadline
 // for a stop. It does so even if ctx has ended. The child has returned.
-func (l *life) release() error { return l.releaseWithin(hooks.ReleaseTimeout(l.held.lease)) }
+func (l *life) release() error { return l.releaseWithin(l.held.lease.ReleaseTimeout()) }
 
 func (l *life) releaseWithin(timeout time.Duration) error {
 	silence := fmt.Errorf("no answer within %v: %w", timeout.Round(time.Millisecond), context.DeadlineExceeded)
@@ -198,11 +198,10 @@ func (l *life) releaseWithin(timeout time.Duration) error {
 // is up. The process may exit when Serve returns, and the result of the child would be lost.
 func (l *life) releaseBeforeReturn() error {
 	err := l.release()
-	lease, ok := l.held.lease.(hooks.ServerLease)
-	if err == nil || !ok || l.ctx.Err() != nil {
+	if err == nil || l.ctx.Err() != nil {
 		return err
 	}
-	left := lease.RideLeft()
+	left := l.held.lease.RideLeft()
 	if left == 0 {
 		return err
 	}

@@ -23,7 +23,7 @@ var unobserved = highlander.WithObserver(func(highlander.Event) {})
 func idStatus(t *testing.T, node highlander.Cluster) highlander.IDStatus {
 	t.Helper()
 	synctest.Wait()
-	report, err := node.(highlander.Inspector).Inspect(t.Context())
+	report, err := node.Inspect(t.Context())
 	if err != nil || len(report.IDs) != 1 {
 		t.Fatalf("Inspect: %+v, %v", report, err)
 	}

@@ -72,11 +72,7 @@ func (l *life) waiting() step {
 
 // inheritFailure begins the series of a new lease with the last failure of the id.
 func (l *life) inheritFailure() {
-	var stored *Failure
-	if inheritor, ok := l.held.lease.(failureInheritor); ok {
-		stored = inheritor.InheritedFailure()
-	}
-	l.held.series = l.lastSeries.nextLease(stored) // no other goroutine uses it yet
+	l.held.series = l.lastSeries.nextLease(l.held.lease.InheritedFailure()) // no other goroutine uses it yet
 	l.held.update((*failureSeries).noteUnstuck)
 }
 

@@ -182,15 +182,11 @@ func TestMaxWaitDoesNotTakeItsOwnNodeForAnother(t *testing.T) {
 }
 
 func TestMaxWaitRefusesOtherCallsOfTheSameProcess(t *testing.T) {
-	type incomparable struct {
-		highlander.Cluster
-		_ []int
-	}
 	for wait, wantRuns := range map[time.Duration]int{0: 1, 25 * time.Second: 3} {
 		runTime := max(wait*2/5, time.Millisecond) // a short run is over before the next look at the holder
 		synctest.Test(t, func(t *testing.T) {
 			inMemory := highlandertest.New().Node("a")
-			for _, node := range []highlander.Cluster{inMemory, inMemory, incomparable{Cluster: inMemory}, storeNode(t, storetest.NewServer().Open())} {
+			for _, node := range []highlander.Cluster{inMemory, inMemory, struct{ highlander.Cluster }{inMemory}, storeNode(t, storetest.NewServer().Open())} {
 				results := make(chan error)
 				for range 10 {
 					go func() {

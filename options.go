@@ -2,7 +2,6 @@ package highlander
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"log/slog"
 	"math"
@@ -24,7 +23,7 @@ type options struct {
 	placement       *placementOptions // nil: none
 }
 
-func (o *options) validate(c Cluster) error {
+func (o *options) validate() error {
 	var err error
 	if o.maxBackoff != nil {
 		err = notNegative("the argument of WithBackoff", *o.maxBackoff)
@@ -39,7 +38,7 @@ func (o *options) validate(c Cluster) error {
 		err = cmp.Or(err, o.eligibility.validate())
 	}
 	if o.placement != nil {
-		err = cmp.Or(err, o.placement.validate(c))
+		err = cmp.Or(err, o.placement.validate())
 	}
 	return err
 }
@@ -132,9 +131,6 @@ func WithMaxWait(d time.Duration) Option {
 // WithPriority, [WithPriorityNewest], WithPreempt and [WithSpread] are the placement options. With
 // any of them, a node ranks behind all other standbys for a minute after its child was moved away,
 // and for ten minutes after its child failed too often or was unhealthy.
-//
-// The placement options need a cluster that implements [Placer], as all clusters of this project
-// do. With any other cluster, the error of [Singleton.Serve] matches [errors.ErrUnsupported].
 func WithPriority(n int) Option {
 	return placementOption(func(p *placementOptions) {
 		p.Priority = int64(n)
@@ -166,7 +162,7 @@ func WithPreempt(after time.Duration) Option {
 
 // WithSpread distributes the ids that have this option evenly over the nodes that wait for them.
 // Among nodes of equal priority, the node that holds the fewest such ids gets the lease next. When
-// the set of nodes has been stable for [Placer.SpreadQuietTime], children are stopped with the
+// the set of nodes has been stable for ten seconds, children are stopped with the
 // cause [ErrMoved] and handed over until the counts are even. Ids whose children have just failed
 // are counted separately, so that they do not keep healthy children moving.
 //
@@ -189,12 +185,9 @@ func placementOption(set func(*placementOptions)) Option {
 	}
 }
 
-func (p *placementOptions) validate(c Cluster) error {
+func (p *placementOptions) validate() error {
 	if p.Priority < math.MinInt32 || p.Priority > math.MaxInt32 {
 		return fmt.Errorf("the argument of WithPriority is %d; %d to %d are allowed", p.Priority, math.MinInt32, math.MaxInt32)
-	}
-	if _, ok := c.(Placer); !ok {
-		return fmt.Errorf("this cluster has no placement (%T is no Placer), which WithPriority, WithPriorityNewest, WithPreempt and WithSpread need: %w", c, errors.ErrUnsupported)
 	}
 	return notNegative("the argument of WithPreempt", p.PreemptAfter)
 }

@@ -130,8 +130,6 @@ type recordingCluster struct {
 	placements chan highlander.Placement
 }
 
-func (c recordingCluster) SpreadQuietTime() time.Duration { return time.Second }
-
 func (c recordingCluster) Acquire(ctx context.Context, id string, opts highlander.AcquireOptions) (highlander.Lease, error) {
 	c.placements <- opts.Placement
 	return c.Cluster.Acquire(ctx, id, opts)
@@ -240,14 +238,13 @@ func TestSpreadEvensOutAndComesToRest(t *testing.T) {
 
 func TestBadPlacementIsRefused(t *testing.T) {
 	node := highlandertest.New().Node("a")
-	run := func(c highlander.Cluster, option highlander.Option) error {
-		return highlander.Run(t.Context(), c, "worker", func(context.Context) error { return nil }, option)
+	run := func(option highlander.Option) error {
+		return highlander.Run(t.Context(), node, "worker", func(context.Context) error { return nil }, option)
 	}
-	mustMatch(t, run(plainCluster{node}, highlander.WithSpread()), errors.ErrUnsupported)
-	if err := run(node, highlander.WithPreempt(-time.Second)); err == nil || !strings.Contains(err.Error(), "WithPreempt is -1s") {
+	if err := run(highlander.WithPreempt(-time.Second)); err == nil || !strings.Contains(err.Error(), "WithPreempt is -1s") {
 		t.Errorf("a negative time: %v", err)
 	}
-	if err := run(node, highlander.WithPriority(math.MaxInt)); math.MaxInt > math.MaxInt32 && (err == nil || !strings.Contains(err.Error(), "2147483647 are allowed")) {
+	if err := run(highlander.WithPriority(math.MaxInt)); math.MaxInt > math.MaxInt32 && (err == nil || !strings.Contains(err.Error(), "2147483647 are allowed")) {
 		t.Errorf("a priority that is too high: %v", err)
 	}
 }

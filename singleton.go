@@ -26,7 +26,7 @@ type Singleton struct {
 	invalid error // what is wrong with the arguments of Wrap; Serve returns it
 	exit    func(code int)
 
-	writeCheck // the cluster's, for the readiness probe
+	link // to the cluster's node, for the readiness probe
 
 	log    *slog.Logger // never blocks; nil before the first Serve without WithLogger
 	events *async.Queue // of the observer's calls; nil without an observer
@@ -52,8 +52,8 @@ type Singleton struct {
 	settled   chan struct{} // closed when the child runs here no more; nil unless Move waits for that
 }
 
-// writeCheck is an alias, so that the embedded field is not exported.
-type writeCheck = hooks.WriteCheck
+// link is an alias, so that the embedded field is not exported.
+type link = hooks.Link
 
 // Wrap returns a Singleton that runs spec's child on one node of the cluster c.
 // It acquires nothing and never fails: if spec or an option is not valid, Serve returns the error.
@@ -61,7 +61,7 @@ type writeCheck = hooks.WriteCheck
 // Pass the Singleton to [Supervise], or give it [WithBackoff]. Otherwise it gives up after a few quick
 // failures, and a short outage of the child's database can end every replica.
 func Wrap(c Cluster, spec ChildSpec, opts ...Option) *Singleton {
-	s := &Singleton{cluster: c, kind: kindOf(spec.Service), exit: os.Exit, writeCheck: hooks.WriteCheckOf(c)}
+	s := &Singleton{cluster: c, kind: kindOf(spec.Service), exit: os.Exit, link: hooks.LinkTo(hooks.NodeOf(c))}
 	for _, opt := range opts {
 		opt(&s.options)
 	}
@@ -76,7 +76,7 @@ func Wrap(c Cluster, spec ChildSpec, opts ...Option) *Singleton {
 	if s.invalid == nil && c == nil {
 		s.invalid = fmt.Errorf("highlander: child %q: the Cluster is nil; a singleton needs one", spec.ID)
 	}
-	if err := s.options.validate(c); s.invalid == nil && err != nil {
+	if err := s.options.validate(); s.invalid == nil && err != nil {
 		s.invalid = fmt.Errorf("highlander: child %q: %w", spec.ID, err)
 	}
 	if h := s.options.health; h != nil {
@@ -211,10 +211,8 @@ func (s *Singleton) Move(ctx context.Context) error {
 	if !runs {
 		return notHere
 	}
-	if lease, ok := h.lease.(hooks.ServerLease); ok {
-		if err := lease.CheckMove(); err != nil {
-			return fmt.Errorf("highlander: move child %q: %w", s.spec.ID, err)
-		}
+	if err := h.lease.CheckMove(); err != nil {
+		return fmt.Errorf("highlander: move child %q: %w", s.spec.ID, err)
 	}
 	h.askToMove()
 	select {

@@ -166,7 +166,7 @@ func TestPauseInATreeIsNoRecovery(t *testing.T) {
 
 				inRowAfter := func(wait time.Duration) int {
 					time.Sleep(wait)
-					report, err := node.(highlander.Inspector).Inspect(ctx)
+					report, err := node.Inspect(ctx)
 					suite.Must(t, err)
 					return report.IDs[0].Failure.InRow
 				}
@@ -213,7 +213,7 @@ func TestPauseInATreeIsACrashLoopAfterALongerRunToo(t *testing.T) {
 
 				<-longRunEnded
 				time.Sleep(time.Minute)
-				report, err := node.(highlander.Inspector).Inspect(ctx)
+				report, err := node.Inspect(ctx)
 				suite.Must(t, err)
 				if inRow := report.IDs[0].Failure.InRow; inRow < 3 {
 					t.Errorf("during the pause, status shows %d failures in a row", inRow)

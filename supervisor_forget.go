@@ -44,10 +44,8 @@ func newForgetter(ctx context.Context, children *childList) *forgetter {
 // forgetAll begins to forget the ids of the singletons within a service.
 func (f *forgetter) forgetAll(removed Service) {
 	walk(removed, func(service hooks.Service) bool {
-		if s, ok := service.(*Singleton); ok {
-			if inspector, ok := s.cluster.(Inspector); ok {
-				f.running.Go(func() { f.forget(inspector, s.spec.ID) })
-			}
+		if s, ok := service.(*Singleton); ok && s.cluster != nil {
+			f.running.Go(func() { f.forget(s.cluster, s.spec.ID) })
 		}
 		return true
 	})
@@ -65,7 +63,7 @@ func (f *forgetter) forget(inspector Inspector, id string) {
 		switch err := f.call(inspector, id); {
 		case err == nil, errors.Is(err, ErrUnknownID):
 			return
-		case errors.Is(err, ErrHeld), errors.Is(err, ErrClosed), errors.Is(err, errors.ErrUnsupported):
+		case errors.Is(err, ErrHeld), errors.Is(err, ErrClosed):
 			refusals++
 		}
 	}

@@ -75,7 +75,7 @@ func TestJobMayRemoveItself(t *testing.T) {
 		keepServing(t, s)
 		time.Sleep(time.Minute + time.Second)
 
-		report, err := node.(highlander.Inspector).Inspect(t.Context())
+		report, err := node.Inspect(t.Context())
 		suite.Must(t, err)
 		status, err := jobstatus.Decode(report.IDs[0].Checkpoint)
 		suite.Must(t, err)

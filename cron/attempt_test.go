@@ -8,7 +8,6 @@ import (
 
 	"highlander"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/hooks"
 )
 
 // fakePinner records whether it is pinned. If it refuses, it acts like a lease that has been asked to move.
@@ -31,13 +30,11 @@ func (c fakePinCluster) Acquire(ctx context.Context, id string, opts highlander.
 	if err != nil {
 		return nil, err
 	}
-	return fakePinLease{lease, lease.(highlander.Checkpointer), lease.(hooks.JobLease), c.pinner}, nil
+	return fakePinLease{lease, c.pinner}, nil
 }
 
 type fakePinLease struct {
 	highlander.Lease
-	highlander.Checkpointer
-	hooks.JobLease
 	pinner *fakePinner
 }
 

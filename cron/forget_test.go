@@ -3,13 +3,11 @@ package cron
 import (
 	"testing"
 	"time"
-
-	"highlander"
 )
 
 func (w *world) forget() {
 	w.t.Helper()
-	must(w.t, w.Node("operator").(highlander.Inspector).Forget(w.t.Context(), "job"))
+	must(w.t, w.Node("operator").Forget(w.t.Context(), "job"))
 }
 
 func TestJobThatWasForgottenBeginsWithItsNextTick(t *testing.T) {

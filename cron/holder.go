@@ -159,7 +159,7 @@ func (h *holder) load(ctx context.Context) error {
 
 	// A job is retired when its id is forgotten: by an operator, or after its removal from a crontab or
 	// a supervisor. The comparison keeps a restart under the same lease from counting as a return.
-	wasRetired := h.control.WasForgotten && h.Last.Before(h.lease.Since)
+	wasRetired := h.control.WasForgotten() && h.Last.Before(h.lease.Since)
 	h.followLine(wallClock())
 	h.repeatAcknowledgement()
 

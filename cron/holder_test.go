@@ -52,11 +52,7 @@ func TestAttemptDoesNotStartIfTheLeaseExpiresDuringItsSave(t *testing.T) {
 			return err
 		}
 		w.open = func(name string) highlander.Cluster {
-			node := w.Node(name)
-			return struct {
-				highlander.Cluster
-				highlander.MessageSender // tells the next holder that the attempt has not started
-			}{lapsingCluster{hookedSaves{node, stallAtFirstTick}, &lapsed}, node.(highlander.MessageSender)}
+			return lapsingCluster{hookedSaves{w.Node(name), stallAtFirstTick}, &lapsed}
 		}
 		w.serve("a", Job{})
 		w.open = w.Node
@@ -80,7 +76,6 @@ type doubtingCluster struct {
 
 type doubtedLease struct {
 	highlander.Lease
-	highlander.Checkpointer
 	stalled *atomic.Bool
 }
 
@@ -89,7 +84,7 @@ func (c doubtingCluster) Acquire(ctx context.Context, id string, opts highlander
 	if err != nil {
 		return nil, err
 	}
-	return doubtedLease{lease, lease.(highlander.Checkpointer), c.stalled}, nil
+	return doubtedLease{lease, c.stalled}, nil
 }
 
 func (l doubtedLease) Confirm(ctx context.Context) bool {

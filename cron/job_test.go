@@ -361,7 +361,6 @@ type hookedSaves struct {
 
 type hookedLease struct {
 	highlander.Lease
-	highlander.Checkpointer
 	hook func(save func() error) error
 }
 
@@ -370,11 +369,11 @@ func (c hookedSaves) Acquire(ctx context.Context, id string, opts highlander.Acq
 	if err != nil {
 		return nil, err
 	}
-	return hookedLease{lease, lease.(highlander.Checkpointer), c.hook}, nil
+	return hookedLease{lease, c.hook}, nil
 }
 
 func (l hookedLease) Save(ctx context.Context, data []byte) error {
-	return l.hook(func() error { return l.Checkpointer.Save(ctx, data) })
+	return l.hook(func() error { return l.Lease.Save(ctx, data) })
 }
 
 // Something happens while the tick of 01:00 is being saved.

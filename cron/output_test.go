@@ -10,7 +10,6 @@ import (
 
 	"highlander"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/hooks"
 )
 
 // printing returns a job whose runs take half an hour, and have the output that read returns.
@@ -76,7 +75,6 @@ type outputRefuser struct {
 
 type outputRefusingLease struct {
 	highlander.Lease
-	hooks.Checkpointer
 	refused *atomic.Int64
 }
 
@@ -85,7 +83,7 @@ func (c outputRefuser) Acquire(ctx context.Context, id string, opts highlander.A
 	if err != nil {
 		return nil, err
 	}
-	return outputRefusingLease{lease, lease.(hooks.Checkpointer), c.refused}, nil
+	return outputRefusingLease{lease, c.refused}, nil
 }
 
 func (l outputRefusingLease) Save(ctx context.Context, data []byte) error {
@@ -93,7 +91,7 @@ func (l outputRefusingLease) Save(ctx context.Context, data []byte) error {
 		l.refused.Add(1)
 		return errors.New("no space left on device")
 	}
-	return l.Checkpointer.Save(ctx, data)
+	return l.Lease.Save(ctx, data)
 }
 
 func TestRunGoesOnIfItsOutputCannotBeSaved(t *testing.T) {

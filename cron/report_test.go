@@ -12,6 +12,7 @@ import (
 
 	"highlander"
 	"highlander/internal/crontab/cronline"
+	"highlander/internal/hooks"
 	"highlander/store"
 	"highlander/store/storetest"
 )
@@ -276,7 +277,7 @@ func TestWaitForAReportDoesNotBeginAnewWithEachHolder(t *testing.T) {
 func TestReportFitsIntoAMessage(t *testing.T) {
 	for _, cause := range []string{"", "exit status 1", strings.Repeat("語\n", 500)} {
 		sent := attemptReport{key: "ABCDEFGH", attempt: 1 << 30, end: attemptEnd{outcome: Interrupted, took: 100_000 * time.Hour, cause: cause}}
-		must(t, highlander.ValidateMessage(sent.String()))
+		must(t, hooks.ValidateMessage(sent.String()))
 		got, ok := parseReport(sent.String())
 		if len(cause) > 20 {
 			got.end.cause = cause

@@ -8,14 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"highlander"
 	"highlander/highlandertest"
+	"highlander/internal/hooks"
 )
-
-// shortLeases is a cluster that leaves a child 6 s after a lost lease.
-type shortLeases struct{ highlander.Cluster }
-
-func (shortLeases) MaxStopWithin() time.Duration { return 6 * time.Second }
 
 func TestOnlyALongShutdownIsLogged(t *testing.T) {
 	for shutdown, logged := range map[time.Duration]bool{0: false, time.Minute: true} {
@@ -27,7 +22,9 @@ func TestOnlyALongShutdownIsLogged(t *testing.T) {
 			}
 			ctx, cancel := context.WithCancel(t.Context())
 			cancel()
-			_ = Wrap(shortLeases{highlandertest.New().Node("a")}, job).Serve(ctx)
+			node := highlandertest.New().Node("a")
+			hooks.NodeOf(node).MaxStopWithin = 6 * time.Second
+			_ = Wrap(node, job).Serve(ctx)
 			synctest.Wait()
 
 			text := log.String()

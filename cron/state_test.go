@@ -10,8 +10,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"highlander"
 	"highlander/internal/crontab/cronline"
+	"highlander/internal/hooks"
 )
 
 func newTestStateMachine(t *testing.T, job Job, now time.Time) *stateMachine {
@@ -41,7 +41,7 @@ func TestTenResultsFitWithLongNamesAndErrors(t *testing.T) {
 			m.Run.Late = m.Run.Millis
 			data, err := m.encode()
 			must(t, err)
-			must(t, highlander.ValidateCheckpoint(data))
+			must(t, hooks.ValidateCheckpoint(data))
 			m.state, err = decodeState(data)
 			must(t, err)
 		}

@@ -38,7 +38,6 @@ import (
 	"highlander/internal/base/release"
 	"highlander/internal/base/retry"
 	"highlander/internal/hooks"
-	"highlander/internal/placement"
 )
 
 const closeTimeout = 500 * time.Millisecond // for the last messages on the links, and again for memberlist's
@@ -52,7 +51,7 @@ type Cluster struct {
 	name string
 	log  *slog.Logger
 
-	*nodeHint
+	nodeLink
 
 	ctx        context.Context // ends when Close begins
 	stop       context.CancelFunc
@@ -80,12 +79,10 @@ type Cluster struct {
 	closeOnce sync.Once
 }
 
-var (
-	_ highlander.Cluster      = (*Cluster)(nil)
-	_ highlander.Placer       = (*Cluster)(nil)
-	_ highlander.Mover        = (*Cluster)(nil)
-	_ highlander.MemberLister = (*Cluster)(nil)
-)
+var _ highlander.Cluster = (*Cluster)(nil)
+
+// nodeLink is an alias, so that the embedded field is not exported.
+type nodeLink = hooks.Link
 
 // aloneAfter is how long a node looks for a running cluster before it starts a new one
 // with the nodes that it has found. It is longer than a running cluster takes to find
@@ -157,7 +154,7 @@ func open(cfg Config) (opened *Cluster, err error) {
 	}
 	name := nodename.New(cfg.Name)
 	c := &Cluster{cfg: cfg, name: name, log: cfg.Logger.With("node", name), incompatible: incompatiblePeers{label: cfg.Label}}
-	c.nodeHint = hooks.NewNodeHint(c.publishHint)
+	c.nodeLink = hooks.LinkTo(&hooks.Node{Publish: c.publishHint})
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	streams, endStreams := context.WithCancel(context.Background())
 	c.endStreams = endStreams
@@ -317,11 +314,6 @@ func (c *Cluster) Acquire(ctx context.Context, id string, opts highlander.Acquir
 		return nil, context.Cause(ctx)
 	}
 }
-
-// SpreadQuietTime implements [highlander.Placer]. The coordinator does the placement for the whole
-// cluster. So [highlander.Placement] has no effect while the coordinator runs a version of
-// Highlander that does not support placement.
-func (c *Cluster) SpreadQuietTime() time.Duration { return placement.QuietTime }
 
 // Lookup implements highlander.Cluster. It asks the coordinator.
 func (c *Cluster) Lookup(ctx context.Context, id string) (highlander.Holder, error) {

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"highlander"
 	"highlander/internal/sys/filelock"
 	"highlander/internal/test/suite"
 )
@@ -49,7 +48,7 @@ func TestSaveWaitsUntilTheFolderIsTakenOver(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	if err := l.(highlander.Checkpointer).Save(ctx, []byte("early")); !errors.Is(err, context.DeadlineExceeded) {
+	if err := l.Save(ctx, []byte("early")); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("while nobody writes to the folder, Save returns %v", err)
 	}
 	lock.Release()
@@ -72,7 +71,7 @@ func TestOwnerThatCannotWriteDelaysOnlyOneSave(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	for range saves {
-		suite.Must(t, l.(highlander.Checkpointer).Save(ctx, []byte("in memory")))
+		suite.Must(t, l.Save(ctx, []byte("in memory")))
 	}
 }
 

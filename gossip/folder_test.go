@@ -28,14 +28,14 @@ func (w *world) joinWith(dir, name string, others ...*gossip.Cluster) *gossip.Cl
 func saveTo(t *testing.T, l highlander.Lease, data string) error {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	return l.(highlander.Checkpointer).Save(ctx, []byte(data))
+	return l.Save(ctx, []byte(data))
 }
 
 func loadsFrom(t *testing.T, l highlander.Lease, want string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	if data, err := l.(highlander.Checkpointer).Load(ctx); err != nil || string(data) != want {
+	if data, err := l.Load(ctx); err != nil || string(data) != want {
 		t.Errorf("Load returns %q, %v; want %q", data, err, want)
 	}
 }
@@ -73,7 +73,7 @@ func TestFolderKeepsCheckpointHistoryAndFailure(t *testing.T) {
 	first := w.joinWith(dir, "a")
 	l := acquire(t, first, "id")
 	suite.Must(t, saveTo(t, l, "saved"))
-	l.(highlander.ConditionSetter).SetCondition(highlander.Condition{
+	l.SetCondition(highlander.Condition{
 		Reason: highlander.ReasonFailed, Failure: &highlander.Failure{Time: first.Clock(), Error: "broken"},
 	})
 	suite.Must(t, l.Release(t.Context()))

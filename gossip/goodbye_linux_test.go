@@ -67,7 +67,7 @@ func TestSlowSuccessorReadsTheLastRecordsOfTheCoordinator(t *testing.T) {
 
 	isSlow.Store(true)
 	lease := acquire(t, leaving, "id")
-	lease.(highlander.ConditionSetter).SetCondition(highlander.Condition{Reason: highlander.ReasonFailed})
+	lease.SetCondition(highlander.Condition{Reason: highlander.ReasonFailed})
 	suite.Must(t, lease.Release(t.Context()))
 	suite.Must(t, leaving.Close())
 

@@ -43,14 +43,14 @@ func TestProcessThatIsNoMemberInspectsSendsAndForgets(t *testing.T) {
 	ctx, outside := t.Context(), gossip.Config{Join: addrsOf(nodes)}
 
 	l := acquire(t, nodes[2], "mailer")
-	if err := l.(highlander.Checkpointer).Save(ctx, []byte("cursor")); err != nil {
+	if err := l.Save(ctx, []byte("cursor")); err != nil {
 		t.Fatal(err)
 	}
 	for _, message := range []string{"run", "run", "pause"} {
 		if err := gossip.Send(ctx, outside, "mailer", message); err != nil {
 			t.Fatal(err)
 		}
-		if got := receive(t, l.(highlander.MessageReceiver).Messages(), "a message"); got != message {
+		if got := receive(t, l.Messages(), "a message"); got != message {
 			t.Errorf("received %q, want %q", got, message)
 		}
 	}
@@ -90,18 +90,17 @@ func TestCheckpointAndHistorySurviveARollingRestart(t *testing.T) {
 	var saved string
 	for i := range 3 {
 		l := acquire(t, c, "poller")
-		checkpoint := l.(highlander.Checkpointer)
-		if data, err := checkpoint.Load(ctx); err != nil || string(data) != saved {
+		if data, err := l.Load(ctx); err != nil || string(data) != saved {
 			t.Fatalf("node %d loads %q, %v; want %q", i, data, err, saved)
 		}
 
 		next := w.join(fmt.Sprint("n", i+1), c)
 		w.see(2, c, next)
 		saved = strings.Repeat(fmt.Sprint(i), highlander.MaxCheckpointLen)
-		if err := checkpoint.Save(ctx, []byte(saved)); err != nil {
+		if err := l.Save(ctx, []byte(saved)); err != nil {
 			t.Fatal(err)
 		}
-		l.(highlander.ConditionSetter).SetCondition(highlander.Condition{Reason: highlander.ReasonMoved})
+		l.SetCondition(highlander.Condition{Reason: highlander.ReasonMoved})
 		_ = l.Release(ctx)
 		if err := checkpoint.Save(ctx, nil); !errors.Is(err, highlander.ErrLeaseLost) {
 			t.Errorf("Save after Release returns %v", err)
@@ -164,14 +163,14 @@ func TestNewNodeHasTheCheckpointsWhenJoinReturns(t *testing.T) {
 			t.Parallel()
 			w := newWorld(t)
 			ctx, c := t.Context(), w.join("n0")
-			if err := acquire(t, c, "poller").(highlander.Checkpointer).Save(ctx, []byte("cursor")); err != nil {
+			if err := acquire(t, c, "poller").Save(ctx, []byte("cursor")); err != nil {
 				t.Fatal(err)
 			}
 			for i := 1; i <= 3; i++ {
 				next := w.join(fmt.Sprint("n", i), c)
 				stop(c)
 				c = next
-				if data, err := acquire(t, c, "poller").(highlander.Checkpointer).Load(ctx); err != nil || string(data) != "cursor" {
+				if data, err := acquire(t, c, "poller").Load(ctx); err != nil || string(data) != "cursor" {
 					t.Fatalf("node %d loads %q, %v", i, data, err)
 				}
 			}

@@ -36,7 +36,7 @@ func TestLeaseEndsWithTheQuorumBeforeTheNextBegins(t *testing.T) {
 	if expires := first.Expires(); !errors.Is(first.Err(), highlander.ErrLeaseLost) || expires.IsZero() || expires.After(began) {
 		t.Errorf("the first lease has ended with %v and expires at %v; the next has begun at %v", first.Err(), expires, began)
 	}
-	if err := first.(highlander.Checkpointer).Save(t.Context(), []byte("late")); !errors.Is(err, highlander.ErrLeaseLost) {
+	if err := first.Save(t.Context(), []byte("late")); !errors.Is(err, highlander.ErrLeaseLost) {
 		t.Errorf("a save with the first lease returns %v", err)
 	}
 	w.awaitLog("this node has lost its quorum", 1)

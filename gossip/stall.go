@@ -56,7 +56,7 @@ func (l *clusterLease) isInDoubt() bool {
 	return s.isOverdue(boottime.Now()) || s.endedAt.Load() > l.confirmedAt.Load() // reads in the reverse order of noteTurn's writes
 }
 
-// Confirm implements [hooks.Confirmer].
+// Confirm implements [hooks.Lease].
 func (l *clusterLease) Confirm(ctx context.Context) bool {
 	if !l.isInDoubt() {
 		return true
@@ -73,9 +73,8 @@ func (l *clusterLease) Confirm(ctx context.Context) bool {
 	return false
 }
 
-// isListed asks the coordinator whether l is still the current lease of its id. Coordinators of all releases
-// answer only when they have received the claims of all nodes, and have resolved the conflicts between those
-// claims.
+// isListed asks the coordinator whether l is still the current lease of its id. The coordinator answers
+// only when it has received the claims of all nodes, and has resolved the conflicts between those claims.
 func (l *clusterLease) isListed(ctx context.Context) bool {
 	c, stalls := l.agent.c, l.agent.stalls
 	select {

@@ -7,14 +7,13 @@ import (
 
 	"highlander"
 	"highlander/gossip"
-	"highlander/internal/hooks"
 )
 
 func confirmsWithin(t *testing.T, lease highlander.Lease, limit time.Duration) bool {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
-	return lease.(hooks.Confirmer).Confirm(ctx)
+	return lease.Confirm(ctx)
 }
 
 func TestOnlyTheCoordinatorConfirmsALeaseAfterAStall(t *testing.T) {
@@ -53,7 +52,7 @@ func TestWaitForAConfirmationEndsWithTheLease(t *testing.T) {
 	nodes[1].Stall()()
 
 	confirmed := make(chan bool, 1)
-	go func() { confirmed <- lease.(hooks.Confirmer).Confirm(t.Context()) }()
+	go func() { confirmed <- lease.Confirm(t.Context()) }()
 	if err := lease.Release(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -12,10 +12,13 @@ import (
 // leaves, which in an embedded cluster is the one that has kept them.
 func showHints(s *script) {
 	a, b, c := s.nodes[0], s.nodes[1], s.nodes[2]
-	need[highlander.Inspector](s, a)
 	want := map[string]string{}
+	parts := map[string]func(hooks.Hint){}
+	for _, node := range s.nodes {
+		parts[node.Node()] = hooks.NodeOf(node).NewHintPart()
+	}
 	set := func(node highlander.Cluster, hint hooks.Hint) {
-		need[hooks.Hinter](s, node).SetHint(hint)
+		parts[node.Node()](hint)
 		want[node.Node()] = string(hint)
 	}
 
@@ -42,7 +45,7 @@ func showHints(s *script) {
 func (s *script) seeHints(want map[string]string) {
 	s.t.Helper()
 	s.allSee(fmt.Sprintf("the hints %q", want), func(viewer highlander.Cluster) error {
-		report, err := need[highlander.Inspector](s, viewer).Inspect(s.ctx)
+		report, err := viewer.Inspect(s.ctx)
 		got := map[string]string{}
 		for _, member := range report.Members {
 			got[member.Node] = member.Hint

@@ -10,26 +10,20 @@ import (
 	"highlander/internal/hooks"
 )
 
-// jobSlot presents the second checkpoint of a lease as a [highlander.Checkpointer].
-type jobSlot struct{ lease hooks.JobLease }
+// jobSlot presents the second checkpoint of a lease as a [hooks.Checkpointer].
+type jobSlot struct{ lease hooks.Lease }
 
 func (j jobSlot) Save(ctx context.Context, data []byte) error { return j.lease.SaveForJob(ctx, data) }
 
 func (j jobSlot) Load(ctx context.Context) ([]byte, error) { return j.lease.LoadForJob(ctx) }
 
-// checkpointsOf returns both checkpoints of a lease, or skips the check.
-func (s *script) checkpointsOf(l highlander.Lease) (main, job highlander.Checkpointer) {
-	s.t.Helper()
-	return need[highlander.Checkpointer](s, l), jobSlot{need[hooks.JobLease](s, l)}
-}
-
 func passJobCheckpoint(s *script) {
 	const id = "job" // also a word in the keys of checkpoints
-	var earlier highlander.Checkpointer
+	var earlier hooks.Checkpointer
 	var state, saved []byte
 	l := s.acquire(s.nodes[0], id)
 	for i, data := range [][]byte{bytes.Repeat([]byte{0, 0xff}, highlander.MaxCheckpointLen/2), nil, []byte("last")} {
-		main, job := s.checkpointsOf(l.Lease)
+		main, job := l.Lease, jobSlot{l.Lease}
 		s.mustLoad(main, state)
 		s.mustLoad(job, saved)
 		if earlier != nil {
@@ -55,13 +49,11 @@ func passJobCheckpoint(s *script) {
 		l, earlier, saved = next.lease(), job, data
 	}
 
-	if inspector, ok := s.nodes[0].(highlander.Inspector); ok {
-		s.seeOnlyMainCheckpoint(id, state)
-		s.release(l)
-		s.eventually("the id is forgotten", func() error { return inspector.Forget(s.ctx, id) })
-		l = s.acquire(s.nodes[1], id)
-	}
-	main, job := s.checkpointsOf(l.Lease)
+	s.seeOnlyMainCheckpoint(id, state)
+	s.release(l)
+	s.eventually("the id is forgotten", func() error { return s.nodes[0].Forget(s.ctx, id) })
+	l = s.acquire(s.nodes[1], id)
+	main, job := l.Lease, jobSlot{l.Lease}
 	s.mustLoad(main, state)
 	s.mustLoad(job, saved)
 }
@@ -70,7 +62,7 @@ func passJobCheckpoint(s *script) {
 func (s *script) seeOnlyMainCheckpoint(id string, want []byte) {
 	s.t.Helper()
 	s.allSee("reports show only the first checkpoint", func(viewer highlander.Cluster) error {
-		report, err := need[highlander.Inspector](s, viewer).Inspect(s.ctx)
+		report, err := viewer.Inspect(s.ctx)
 		if err != nil {
 			return err
 		}

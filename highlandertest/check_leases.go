@@ -51,13 +51,13 @@ func askToMove(s *script) {
 	asked := make(chan struct{})
 	s.opts.OnMove = sync.OnceFunc(func() { close(asked) })
 	l := s.acquire(a, "id")
-	if err := a.(highlander.Mover).Move(s.ctx, "id", ""); err == nil {
+	if err := a.Move(s.ctx, "id", ""); err == nil {
 		s.t.Error("Move returns no error though no other node waits")
 	}
 	first := s.start(b, "id")
 	s.awaitNext("id", b)
 	second := s.start(c, "id")
-	s.eventually("Move to a node that waits", func() error { return b.(highlander.Mover).Move(s.ctx, "id", c.Node()) })
+	s.eventually("Move to a node that waits", func() error { return b.Move(s.ctx, "id", c.Node()) })
 	select {
 	case <-asked:
 	case <-s.ctx.Done():

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/hooks"
 )
 
 // preemptionTime is enough for any cluster to ask for a move that is due. In a check that expects
@@ -20,7 +19,6 @@ type placedLease struct {
 
 func (s *script) acquirePlaced(node highlander.Cluster, id string, placement highlander.Placement) placedLease {
 	s.t.Helper()
-	need[highlander.Placer](s, node)
 	asked := make(chan struct{})
 	s.opts = highlander.AcquireOptions{Placement: placement, OnMove: sync.OnceFunc(func() { close(asked) })}
 	return placedLease{s.acquire(node, id), asked}
@@ -51,18 +49,10 @@ func (s *script) expectNoMove(l placedLease, within time.Duration, why string) {
 	}
 }
 
-// needPolicy skips a check of rules that only the clusters of this module have to follow.
-func (s *script) needPolicy() {
-	s.t.Helper()
-	l := s.acquire(s.nodes[0], "policy")
-	s.release(l)
-	need[hooks.JobLease](s, l.Lease)
-}
-
 // releaseAsFailed releases a lease whose child has failed too often.
 func (s *script) releaseAsFailed(l *checkedLease) {
 	s.t.Helper()
-	need[highlander.ConditionSetter](s, l.Lease).SetCondition(highlander.Condition{Reason: highlander.ReasonFailed})
+	l.SetCondition(highlander.Condition{Reason: highlander.ReasonFailed})
 	s.release(l)
 }
 
@@ -88,7 +78,6 @@ func place(s *script) {
 }
 
 func preemptOnlyAsNext(s *script) {
-	s.needPolicy()
 	a, b, c := s.nodes[0], s.nodes[1], s.nodes[2]
 	l := s.acquirePlaced(a, "id", highlander.Placement{})
 	next := s.startPlaced(b, "id", highlander.Placement{Priority: 10})
@@ -103,32 +92,30 @@ func preemptOnlyAsNext(s *script) {
 
 func pinLease(s *script) {
 	a, b := s.nodes[0], s.nodes[1]
-	pin := func(id string) (placedLease, hooks.Pinner) {
+	pin := func(id string) placedLease {
 		l := s.acquirePlaced(a, id, highlander.Placement{})
-		pinner := need[hooks.JobLease](s, l.Lease)
-		if !pinner.Pin() {
+		if !l.Pin() {
 			s.t.Fatal("Pin refuses a lease that nobody has asked for")
 		}
 		s.startPlaced(b, id, highlander.Placement{Priority: 1, PreemptAfter: time.Millisecond})
 		s.awaitNext(id, b)
-		return l, pinner
+		return l
 	}
-	preempted, pinner := pin("preempted")
-	ordered, _ := pin("ordered")
+	preempted := pin("preempted")
+	ordered := pin("ordered")
 	s.expectNoMove(preempted, preemptionTime, "placement, though its lease is pinned")
 
-	s.must(b.(highlander.Mover).Move(s.ctx, "ordered", ""))
+	s.must(b.Move(s.ctx, "ordered", ""))
 	s.awaitMove(ordered, "an operator")
 
-	pinner.Unpin()
+	preempted.Unpin()
 	s.awaitMove(preempted, "a higher priority, once it is unpinned")
-	if pinner.Pin() {
+	if preempted.Pin() {
 		s.t.Error("Pin accepts a lease whose holder has been asked to move")
 	}
 }
 
 func inheritDemotion(s *script) {
-	s.needPolicy()
 	a, b, c := s.nodes[0], s.nodes[1], s.nodes[2]
 	preferred := highlander.Placement{Priority: 9}
 	failing := s.acquirePlaced(a, "id", preferred)
@@ -148,7 +135,6 @@ func inheritDemotion(s *script) {
 
 // Otherwise one node would be next for all ids that fail together.
 func countFailingID(s *script) {
-	s.needPolicy()
 	a, b, c := s.nodes[0], s.nodes[1], s.nodes[2]
 	spread := highlander.Placement{Spread: true}
 	for _, id := range []string{"failing-1", "failing-2", "failing-3"} {

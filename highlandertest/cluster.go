@@ -11,8 +11,7 @@ import (
 // a holder of its own if somebody there asks for it; when sides meet again, the
 // holder from the larger one stays. All methods may be called concurrently.
 //
-// Its nodes and leases implement the optional interfaces for placement, checkpoints, messages and
-// inspection. Each side of a partition has its own checkpoints and history; when sides meet, those
+// Each side of a partition has its own checkpoints and history; when sides meet, those
 // of the holder that stays win. Unlike in the embedded cluster, they outlast all nodes.
 type Cluster struct {
 	inner *inmemory.Cluster

@@ -51,7 +51,7 @@ type Fault struct {
 // need a noticeable part of it.
 var patience = 2 * time.Minute
 
-var groups = []string{"Leases", "Nodes", "Optional", "Faults"}
+var groups = []string{"Leases", "Nodes", "Features", "Faults"}
 
 // check is one behaviour of a cluster.
 type check struct {
@@ -62,13 +62,13 @@ type check struct {
 // TestCluster checks that a cluster behaves as highlander.Cluster says, and that
 // its nodes know who is next (Holder.Next), if that is another node than the
 // holder's. The checks under Leases do no harm, those under Nodes end nodes, and those under
-// Faults have one of Fixture.Faults meet a holder. Those under Optional are for the optional
-// interfaces, such as highlander.Checkpointer, and are skipped if the cluster lacks them.
+// Faults have one of Fixture.Faults meet a holder. Those under Features cover checkpoints, messages,
+// reports and placement.
 //
 // Each check gets a cluster of its own: newFixture makes an empty one, which shares
 // nothing with an earlier one (another schema, prefix, port), and
 // cleans up after it with t.Cleanup; when that has run, no goroutine may be left
-// that was not there before newFixture. Nodes must implement [highlander.Mover].
+// that was not there before newFixture.
 // TestCluster must not run in parallel with other tests.
 func TestCluster(t *testing.T, newFixture func(t *testing.T) Fixture) {
 	for _, group := range groups {
@@ -87,8 +87,8 @@ func checksOf(t *testing.T, group string, newFixture func(t *testing.T) Fixture)
 		return leaseChecks
 	case "Nodes":
 		return nodeChecks
-	case "Optional":
-		return optionalChecks
+	case "Features":
+		return featureChecks
 	}
 	return faultChecks(newFixture(t).Faults)
 }

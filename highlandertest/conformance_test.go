@@ -101,7 +101,7 @@ var wrongClusters = []struct {
 		n.move = func(context.Context, string, string) error { return nil }
 	}), "Leases/a holder is asked", "waited in vain: the holder is asked"},
 	{"a move ignores who is to be next", spoilNodes(func(n *spoiltNode) {
-		n.move = func(ctx context.Context, id, _ string) error { return n.inner.(highlander.Mover).Move(ctx, id, "") }
+		n.move = func(ctx context.Context, id, _ string) error { return n.Cluster.Move(ctx, id, "") }
 	}), "Leases/a holder is asked", inVain},
 
 	{"release leaves Done open", spoilLeases(func(l *spoiltLease) { l.done = func() <-chan struct{} { return nil } }), "Leases/release", "Done is open after its end"},
@@ -133,17 +133,17 @@ var wrongClusters = []struct {
 	{"a node that comes back is alone", aloneIf("a"), "Nodes/a crashed node", "sees: who has"},
 	{"a crash is not noticed", crashUnnoticed, "Nodes/a crashed node", inVain},
 
-	{"an earlier holder can save", alter(alteredNode{lease: func(l claim) highlander.Lease { return savesLate{l} }}), "Optional/a checkpoint", "Save of an earlier holder"},
-	{"a job overwrites its state", alter(alteredNode{lease: func(l claim) highlander.Lease { return sharesCheckpoint{l} }}), "Optional/a job", "want the last save"},
-	{"messages are dropped", alter(alteredNode{lease: func(l claim) highlander.Lease { return getsNoMessages{l} }}), "Optional/a message", "waited in vain: the message"},
-	{"conditions are ignored", alter(alteredNode{lease: func(l claim) highlander.Lease { return ignoresCondition{l} }}), "Optional/a report", "2 failures"},
+	{"an earlier holder can save", alter(alteredNode{lease: func(l highlander.Lease) highlander.Lease { return savesLate{l} }}), "Optional/a checkpoint", "Save of an earlier holder"},
+	{"a job overwrites its state", alter(alteredNode{lease: func(l highlander.Lease) highlander.Lease { return sharesCheckpoint{l} }}), "Optional/a job", "want the last save"},
+	{"messages are dropped", alter(alteredNode{lease: func(l highlander.Lease) highlander.Lease { return getsNoMessages{l} }}), "Optional/a message", "waited in vain: the message"},
+	{"conditions are ignored", alter(alteredNode{lease: func(l highlander.Lease) highlander.Lease { return ignoresCondition{l} }}), "Optional/a report", "2 failures"},
 	{"members are not sorted", alter(alteredNode{list: reversed}), "Optional/the members", `it lists ["c#1" "b#1" "a#1"]`},
 	{"a closed node stays a member", alter(alteredNode{list: alwaysThree}), "Optional/the members", `the members ["a#1" "c#1"]`},
 	{"nobody goes last", alter(alteredNode{options: func(o *highlander.AcquireOptions) { o.Placement.GoLastFor = 0 }}), "Optional/placement", "c#1 is next"},
 	{"nobody preempts", alter(alteredNode{options: func(o *highlander.AcquireOptions) { o.Placement.PreemptAfter = 0 }}), "Optional/placement", "for a higher priority"},
 	{"any node preempts", alter(alteredNode{options: preemptersFirst}), "Optional/only the next", "a node that is not next"},
-	{"pins are ignored", alter(alteredNode{lease: func(l claim) highlander.Lease { return ignoresPin{l} }}), "Optional/a pinned", "though its lease is pinned"},
-	{"a restart forgives failures", alter(alteredNode{lease: func(l claim) highlander.Lease { return ignoresCondition{l} }}), "Optional/a restarted", "c#1 is next"},
+	{"pins are ignored", alter(alteredNode{lease: func(l highlander.Lease) highlander.Lease { return ignoresPin{l} }}), "Optional/a pinned", "though its lease is pinned"},
+	{"a restart forgives failures", alter(alteredNode{lease: func(l highlander.Lease) highlander.Lease { return ignoresCondition{l} }}), "Optional/a restarted", "c#1 is next"},
 	{"no id counts as load", alter(alteredNode{options: func(o *highlander.AcquireOptions) { o.Placement.Spread = false }}), "Optional/a failing", "c#1 is next"},
 
 	{"a restart lasts", hangForGood, "Faults/a short restart", "it was not renewed"},
@@ -176,7 +176,7 @@ func baseName(n highlander.Cluster) string {
 
 // spoiltNode is a node whose methods can be replaced.
 type spoiltNode struct {
-	inner   highlander.Cluster
+	highlander.Cluster
 	node    func() string
 	acquire func(context.Context, string, highlander.AcquireOptions) (highlander.Lease, error)
 	lookup  func(context.Context, string) (highlander.Holder, error)
@@ -202,7 +202,7 @@ func spoilNodes(spoil func(*spoiltNode)) func(Fixture) Fixture {
 		open := f.Node
 		f.Node = func(t *testing.T, name string) highlander.Cluster {
 			inner := open(t, name)
-			n := &spoiltNode{inner, inner.Node, inner.Acquire, inner.Lookup, inner.Holders, inner.Close, inner.(highlander.Mover).Move}
+			n := &spoiltNode{inner, inner.Node, inner.Acquire, inner.Lookup, inner.Holders, inner.Close, inner.Move}
 			spoil(n)
 			return n
 		}
@@ -230,7 +230,7 @@ func (l *spoiltLease) Release(ctx context.Context) error { return l.release(ctx)
 func spoilLeases(spoil func(*spoiltLease)) func(Fixture) Fixture {
 	return spoilNodes(func(n *spoiltNode) {
 		n.acquire = func(ctx context.Context, id string, opts highlander.AcquireOptions) (highlander.Lease, error) {
-			l, err := n.inner.Acquire(ctx, id, opts)
+			l, err := n.Cluster.Acquire(ctx, id, opts)
 			if err != nil {
 				return nil, err
 			}
@@ -249,10 +249,10 @@ func spoilLease(l highlander.Lease, spoil func(*spoiltLease)) highlander.Lease {
 func spoilIDs(change func(string) string) func(Fixture) Fixture {
 	return spoilNodes(func(n *spoiltNode) {
 		n.acquire = func(ctx context.Context, id string, opts highlander.AcquireOptions) (highlander.Lease, error) {
-			return n.inner.Acquire(ctx, change(id), opts)
+			return n.Cluster.Acquire(ctx, change(id), opts)
 		}
 		n.lookup = func(ctx context.Context, id string) (highlander.Holder, error) {
-			h, err := n.inner.Lookup(ctx, change(id))
+			h, err := n.Cluster.Lookup(ctx, change(id))
 			h.ID = id
 			return h, err
 		}
@@ -263,7 +263,7 @@ func spoilIDs(change func(string) string) func(Fixture) Fixture {
 func spoilHolders(change func(*highlander.Holder)) func(Fixture) Fixture {
 	return spoilNodes(func(n *spoiltNode) {
 		n.lookup = func(ctx context.Context, id string) (highlander.Holder, error) {
-			h, err := n.inner.Lookup(ctx, id)
+			h, err := n.Cluster.Lookup(ctx, id)
 			change(&h)
 			return h, err
 		}
@@ -292,7 +292,7 @@ func noExclusionInside(n *spoiltNode) {
 		if l != nil && l.Err() == nil {
 			return l, nil
 		}
-		l, err := n.inner.Acquire(ctx, id, opts)
+		l, err := n.Cluster.Acquire(ctx, id, opts)
 		mu.Lock()
 		defer mu.Unlock()
 		own[id] = l
@@ -313,7 +313,7 @@ func letThrough(every int) func(*spoiltNode) {
 			if through {
 				return New().Node("x").Acquire(ctx, id, opts)
 			}
-			return n.inner.Acquire(ctx, id, opts)
+			return n.Cluster.Acquire(ctx, id, opts)
 		}
 	}
 }
@@ -333,7 +333,7 @@ func limited(count int) func(*spoiltNode) {
 				<-ctx.Done()
 				return nil, context.Cause(ctx)
 			}
-			return n.inner.Acquire(ctx, id, opts)
+			return n.Cluster.Acquire(ctx, id, opts)
 		}
 	}
 }
@@ -354,7 +354,7 @@ func releaseWhoever(f Fixture) Fixture {
 	newest := map[string]highlander.Lease{} // by id
 	return spoilNodes(func(n *spoiltNode) {
 		n.acquire = func(ctx context.Context, id string, opts highlander.AcquireOptions) (highlander.Lease, error) {
-			l, err := n.inner.Acquire(ctx, id, opts)
+			l, err := n.Cluster.Acquire(ctx, id, opts)
 			if err != nil {
 				return nil, err
 			}
@@ -374,16 +374,16 @@ func releaseWhoever(f Fixture) Fixture {
 
 // secondTurn makes node b release its first lease at once and wait again.
 func secondTurn(n *spoiltNode) {
-	if baseName(n.inner) != "b" {
+	if baseName(n.Cluster) != "b" {
 		return
 	}
 	n.acquire = func(ctx context.Context, id string, opts highlander.AcquireOptions) (highlander.Lease, error) {
-		l, err := n.inner.Acquire(ctx, id, opts)
+		l, err := n.Cluster.Acquire(ctx, id, opts)
 		if err != nil {
 			return nil, err
 		}
 		_ = l.Release(ctx)
-		return n.inner.Acquire(ctx, id, opts)
+		return n.Cluster.Acquire(ctx, id, opts)
 	}
 }
 
@@ -393,7 +393,7 @@ func tokensPerNode(f Fixture) Fixture {
 		var mu sync.Mutex
 		last := map[string]uint64{}
 		n.acquire = func(ctx context.Context, id string, opts highlander.AcquireOptions) (highlander.Lease, error) {
-			l, err := n.inner.Acquire(ctx, id, opts)
+			l, err := n.Cluster.Acquire(ctx, id, opts)
 			if err != nil {
 				return nil, err
 			}
@@ -411,13 +411,13 @@ func ignoreEndedContext(n *spoiltNode) {
 		if ctx.Err() != nil {
 			ctx = context.Background()
 		}
-		return n.inner.Acquire(ctx, id, opts)
+		return n.Cluster.Acquire(ctx, id, opts)
 	}
 }
 
 func loseCause(n *spoiltNode) {
 	n.acquire = func(ctx context.Context, id string, opts highlander.AcquireOptions) (highlander.Lease, error) {
-		l, err := n.inner.Acquire(ctx, id, opts)
+		l, err := n.Cluster.Acquire(ctx, id, opts)
 		if ctx.Err() != nil && err != nil {
 			err = ctx.Err()
 		}
@@ -430,7 +430,7 @@ func ignoreContext(n *spoiltNode) {
 		if ctx.Err() == nil {
 			ctx = context.Background()
 		}
-		return n.inner.Acquire(ctx, id, opts)
+		return n.Cluster.Acquire(ctx, id, opts)
 	}
 }
 
@@ -447,7 +447,7 @@ func stayInQueue(n *spoiltNode) {
 		}
 		got := make(chan result, 1)
 		go func() {
-			l, err := n.inner.Acquire(context.Background(), id, opts)
+			l, err := n.Cluster.Acquire(context.Background(), id, opts)
 			got <- result{l, err}
 		}()
 		select {
@@ -463,9 +463,9 @@ func stayInQueue(n *spoiltNode) {
 // the lease, as if the two had come at once.
 func dropLateLease(n *spoiltNode) {
 	n.acquire = func(ctx context.Context, id string, opts highlander.AcquireOptions) (highlander.Lease, error) {
-		l, err := n.inner.Acquire(ctx, id, opts)
+		l, err := n.Cluster.Acquire(ctx, id, opts)
 		if errors.Is(err, errEnough) {
-			_, _ = n.inner.Acquire(context.Background(), id, opts)
+			_, _ = n.Cluster.Acquire(context.Background(), id, opts)
 		}
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
@@ -489,7 +489,7 @@ func neverForget(n *spoiltNode) {
 	n.lookup = func(ctx context.Context, id string) (highlander.Holder, error) {
 		mu.Lock()
 		defer mu.Unlock()
-		h, err := n.inner.Lookup(ctx, id)
+		h, err := n.Cluster.Lookup(ctx, id)
 		if old, ok := first[id]; ok {
 			old.Next = h.Next
 			return old, nil
@@ -503,7 +503,7 @@ func neverForget(n *spoiltNode) {
 
 func reverseHolders(n *spoiltNode) {
 	n.holders = func(ctx context.Context) ([]highlander.Holder, error) {
-		all, err := n.inner.Holders(ctx)
+		all, err := n.Cluster.Holders(ctx)
 		slices.SortFunc(all, func(a, b highlander.Holder) int { return cmp.Compare(b.ID, a.ID) })
 		return all, err
 	}
@@ -511,7 +511,7 @@ func reverseHolders(n *spoiltNode) {
 
 func ownHolders(n *spoiltNode) {
 	n.holders = func(ctx context.Context) ([]highlander.Holder, error) {
-		all, err := n.inner.Holders(ctx)
+		all, err := n.Cluster.Holders(ctx)
 		return slices.DeleteFunc(all, func(h highlander.Holder) bool { return h.Node != n.Node() }), err
 	}
 }
@@ -519,7 +519,7 @@ func ownHolders(n *spoiltNode) {
 func leak(n *spoiltNode) {
 	n.acquire = func(ctx context.Context, id string, opts highlander.AcquireOptions) (highlander.Lease, error) {
 		go func() { select {} }()
-		return n.inner.Acquire(ctx, id, opts)
+		return n.Cluster.Acquire(ctx, id, opts)
 	}
 }
 
@@ -532,7 +532,7 @@ func closeKeepsLeases(n *spoiltNode) {
 		return nil
 	}
 	n.acquire = func(ctx context.Context, id string, opts highlander.AcquireOptions) (highlander.Lease, error) {
-		l, err := n.inner.Acquire(ctx, id, opts)
+		l, err := n.Cluster.Acquire(ctx, id, opts)
 		if err != nil {
 			return nil, err
 		}
@@ -552,7 +552,7 @@ func closeKeepsLeases(n *spoiltNode) {
 
 func closeWithOtherError(n *spoiltNode) {
 	n.acquire = func(ctx context.Context, id string, opts highlander.AcquireOptions) (highlander.Lease, error) {
-		l, err := n.inner.Acquire(ctx, id, opts)
+		l, err := n.Cluster.Acquire(ctx, id, opts)
 		if errors.Is(err, highlander.ErrClosed) {
 			err = errors.New("connection reset")
 		}
@@ -564,14 +564,14 @@ func closeOnce(n *spoiltNode) {
 	var once sync.Once
 	n.close = func() error {
 		err := errors.New("closed already")
-		once.Do(func() { err = n.inner.Close() })
+		once.Do(func() { err = n.Cluster.Close() })
 		return err
 	}
 }
 
 func holdersAfterClose(n *spoiltNode) {
 	n.holders = func(ctx context.Context) ([]highlander.Holder, error) {
-		all, err := n.inner.Holders(ctx)
+		all, err := n.Cluster.Holders(ctx)
 		if errors.Is(err, highlander.ErrClosed) {
 			err = nil
 		}
@@ -582,7 +582,7 @@ func holdersAfterClose(n *spoiltNode) {
 // surviveClose gives out a lease after Close, from an Acquire that came before.
 func surviveClose(n *spoiltNode) {
 	n.acquire = func(ctx context.Context, id string, opts highlander.AcquireOptions) (highlander.Lease, error) {
-		l, err := n.inner.Acquire(ctx, id, opts)
+		l, err := n.Cluster.Acquire(ctx, id, opts)
 		if errors.Is(err, highlander.ErrClosed) {
 			l, err = New().Node("elsewhere").Acquire(ctx, id, opts)
 		}
@@ -660,7 +660,7 @@ func driftAfterDone(l *spoiltLease) {
 
 func replaceBadOptions(n *spoiltNode) {
 	n.acquire = func(ctx context.Context, id string, opts highlander.AcquireOptions) (highlander.Lease, error) {
-		return n.inner.Acquire(ctx, id, highlander.AcquireOptions{OnMove: opts.OnMove})
+		return n.Cluster.Acquire(ctx, id, highlander.AcquireOptions{OnMove: opts.OnMove})
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 func (cl *claimant) save(t *testing.T, data string, want error) {
 	t.Helper()
 	cl.state()
-	if err := cl.lease.(highlander.Checkpointer).Save(t.Context(), []byte(data)); !errors.Is(err, want) {
+	if err := cl.lease.Save(t.Context(), []byte(data)); !errors.Is(err, want) {
 		t.Errorf("Save of %q returns %v, want %v", data, err, want)
 	}
 }
@@ -22,7 +22,7 @@ func (cl *claimant) save(t *testing.T, data string, want error) {
 func (cl *claimant) mustLoad(t *testing.T, want string) {
 	t.Helper()
 	cl.must(t, "holds")
-	if data, err := cl.lease.(highlander.Checkpointer).Load(t.Context()); err != nil || string(data) != want {
+	if data, err := cl.lease.Load(t.Context()); err != nil || string(data) != want {
 		t.Fatalf("Load returns %q, %v, want %q", data, err, want)
 	}
 }
@@ -79,7 +79,7 @@ func TestSaveOfAnUnreachableHolderWaitsAndThenFails(t *testing.T) {
 				all["a"].save(t, "first", nil)
 				test.harm(c, "a")
 				saved := make(chan error, 1)
-				go func() { saved <- all["a"].lease.(highlander.Checkpointer).Save(t.Context(), []byte("stale")) }()
+				go func() { saved <- all["a"].lease.Save(t.Context(), []byte("stale")) }()
 
 				all["b"].mustLoad(t, "first")
 				all["b"].release(t)
@@ -114,7 +114,7 @@ func TestHistoryTellsWhoDiedAndWhen(t *testing.T) {
 		expect := func(want string) {
 			t.Helper()
 			synctest.Wait()
-			report, err := c.Node("observer").(highlander.Inspector).Inspect(t.Context())
+			report, err := c.Node("observer").Inspect(t.Context())
 			if err != nil || len(report.IDs) != 1 {
 				t.Fatalf("Inspect returns %+v, %v", report, err)
 			}

@@ -15,7 +15,6 @@ import (
 
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"highlander"
 	"highlander/internal/test/manual"
 	"highlander/internal/test/servers"
 )
@@ -26,7 +25,7 @@ func TestTheRuleOfTheManualDropsOnlyOurOwnerSeries(t *testing.T) {
 	n := newNamespace(t, sharedServer(t))
 	for _, prefix := range []string{"", "&prefix=billing-2"} {
 		l := acquire(t, open(t, n.url(n.access)+prefix), "shop/Daily report", 0)
-		must(t, l.(highlander.Checkpointer).Save(t.Context(), []byte("saved")))
+		must(t, l.Save(t.Context(), []byte("saved")))
 	}
 	ours, err := n.leases().List(t.Context(), meta.ListOptions{})
 	must(t, err)

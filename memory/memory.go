@@ -38,9 +38,6 @@ import (
 
 // New returns a new cluster whose only node is the caller. Each call returns a separate cluster, so call
 // it once and share the result.
-//
-// The cluster implements [highlander.Inspector], [highlander.MemberLister], [highlander.MessageSender],
-// [highlander.Mover] and [highlander.Placer].
 func New() highlander.Cluster {
 	host, err := nodename.OrHost("", "")
 	if err != nil { // the name is only shown, and need not be unique

@@ -121,7 +121,7 @@ func TestTokensGrowWhenAnIDIsForgottenOrTheClusterIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // the clock stands still
 		cluster := open(t)
 		first := lastToken(t, cluster, 3)
-		suite.Must(t, cluster.(highlander.Inspector).Forget(t.Context(), "x"))
+		suite.Must(t, cluster.Forget(t.Context(), "x"))
 		second := lastToken(t, cluster, 2)
 		suite.Must(t, cluster.Close())
 		if third := lastToken(t, open(t), 1); second <= first || third <= second {

@@ -18,8 +18,7 @@ var (
 )
 
 // OfCluster returns how many nodes a cluster has, and the problems of all its ids. Each scrape asks
-// the cluster, which takes a second at most. A metric is absent without an answer, or if the cluster
-// cannot tell.
+// the cluster, which takes a second at most. A metric is absent without an answer.
 func OfCluster(c highlander.Cluster) prometheus.Collector {
 	describe := func(descs chan<- *prometheus.Desc) {
 		descs <- membersDesc
@@ -29,15 +28,11 @@ func OfCluster(c highlander.Cluster) prometheus.Collector {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 
-		if lister, ok := c.(highlander.MemberLister); ok {
-			if nodes, err := lister.Members(ctx); err == nil {
-				metrics <- prometheus.MustNewConstMetric(membersDesc, prometheus.GaugeValue, float64(len(nodes)))
-			}
+		if nodes, err := c.Members(ctx); err == nil {
+			metrics <- prometheus.MustNewConstMetric(membersDesc, prometheus.GaugeValue, float64(len(nodes)))
 		}
-		if inspector, ok := c.(highlander.Inspector); ok {
-			report, _ := inspector.Inspect(ctx) // it is empty after an error
-			collectProblems(problems.Assess(report, time.Now()), metrics)
-		}
+		report, _ := c.Inspect(ctx) // it is empty after an error
+		collectProblems(problems.Assess(report, time.Now()), metrics)
 	}
 	return &collector{describe, collect}
 }

@@ -16,7 +16,6 @@ import (
 // pausedCluster is a cluster that begins no new lease.
 type pausedCluster struct {
 	highlander.Cluster
-	highlander.Inspector
 }
 
 func (pausedCluster) Inspect(context.Context) (highlander.Report, error) {
@@ -29,7 +28,7 @@ func TestProblemOfTheClusterHasNoID(t *testing.T) {
 highlander_problem{id="",kind="new work paused",severity="warning"} 1
 `
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(metrics.OfCluster(pausedCluster{}))
+	registry.MustRegister(metrics.OfCluster(pausedCluster{highlandertest.New().Node("a")}))
 	if err := testutil.GatherAndCompare(registry, strings.NewReader(want), "highlander_problem"); err != nil {
 		t.Error(err)
 	}

@@ -137,7 +137,7 @@ func TestJobMetricsAgreeWithStatus(t *testing.T) {
 		},
 	} {
 		checkpoint := fmt.Appendf(nil, `{"cron":1,"last":%q,"next":%q,%s}`, now.Add(c.lastIn).Format(time.RFC3339), at(10).Format(time.RFC3339), c.state)
-		cluster := fixedReport{ids: []highlander.IDStatus{{ID: "report", Checkpoint: checkpoint}}}
+		cluster := fixedReport{Cluster: highlandertest.New().Node("a"), ids: []highlander.IDStatus{{ID: "report", Checkpoint: checkpoint}}}
 		registry := prometheus.NewRegistry()
 		registry.MustRegister(metrics.OfJobs(cluster, cron.Wrap(cluster, cron.Job{ID: "report"})))
 
@@ -147,10 +147,9 @@ func TestJobMetricsAgreeWithStatus(t *testing.T) {
 	}
 }
 
-// fixedReport is a cluster that can only be inspected.
+// fixedReport is a cluster whose report has the given ids.
 type fixedReport struct {
 	highlander.Cluster
-	highlander.Inspector
 	ids []highlander.IDStatus
 }
 
@@ -188,7 +187,7 @@ func TestJobAlerts(t *testing.T) {
 func TestQueuedJobIsNotDue(t *testing.T) {
 	tick := time.Now().Add(-time.Hour).Truncate(time.Second)
 	checkpoint := fmt.Appendf(nil, `{"cron":1,"last":"2020-01-01T00:00:00Z","next":%q,"queued":%d}`, tick.Format(time.RFC3339), tick.UnixMilli())
-	cluster := fixedReport{ids: []highlander.IDStatus{{ID: "purge", Checkpoint: checkpoint}}}
+	cluster := fixedReport{Cluster: highlandertest.New().Node("a"), ids: []highlander.IDStatus{{ID: "purge", Checkpoint: checkpoint}}}
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(metrics.OfJobs(cluster, cron.Wrap(cluster, cron.Job{ID: "purge"})))
 

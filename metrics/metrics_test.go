@@ -150,7 +150,7 @@ func TestIDThatIsNoTextDoesNoHarm(t *testing.T) {
 }
 
 func TestClusterSaysHowManyNodesItHas(t *testing.T) {
-	if got := testutil.ToFloat64(metrics.OfCluster(clusterOfThree{})); got != 3 {
+	if got := testutil.ToFloat64(metrics.OfCluster(clusterOfThree{highlandertest.New().Node("a")})); got != 3 {
 		t.Errorf("highlander_members is %v, want 3", got)
 	}
 }

@@ -62,7 +62,7 @@ func TestLogAndLeaseGiveTheCause(t *testing.T) {
 			_ = node.Close() // it fails in the outage
 
 			_, log, _ := strings.Cut(b.log.String(), "available again")
-			if got := hooks.LossCause(lease); got != want || !strings.Contains(log, "server="+string(want)) || strings.Contains(log, "context") {
+			if got := lease.LossCause(); got != want || !strings.Contains(log, "server="+string(want)) || strings.Contains(log, "context") {
 				b.Errorf("the cause is %q, want %q; the log has:\n%s", got, want, log)
 			}
 		})

@@ -9,29 +9,27 @@ import (
 	"highlander/store/internal/leasing"
 )
 
-var _ hooks.JobLease = (*clusterLease)(nil)
-
-// Save implements highlander.Checkpointer. A checkpoint is as durable as the server; where a
+// Save implements highlander.Lease. A checkpoint is as durable as the server; where a
 // fail-over loses it, a surviving node puts back the newest one that it has seen.
 func (l *clusterLease) Save(ctx context.Context, data []byte) error {
 	return l.save(ctx, hooks.MainSlot, data)
 }
 
-// Load implements highlander.Checkpointer.
+// Load implements highlander.Lease.
 func (l *clusterLease) Load(ctx context.Context) ([]byte, error) { return l.load(ctx, hooks.MainSlot) }
 
-// SaveForJob implements [hooks.JobLease].
+// SaveForJob implements [hooks.Lease].
 func (l *clusterLease) SaveForJob(ctx context.Context, data []byte) error {
 	return l.save(ctx, hooks.JobSlot, data)
 }
 
-// LoadForJob implements [hooks.JobLease].
+// LoadForJob implements [hooks.Lease].
 func (l *clusterLease) LoadForJob(ctx context.Context) ([]byte, error) {
 	return l.load(ctx, hooks.JobSlot)
 }
 
 func (l *clusterLease) save(ctx context.Context, slot hooks.Slot, data []byte) error {
-	if err := highlander.ValidateCheckpoint(data); err != nil {
+	if err := hooks.ValidateCheckpoint(data); err != nil {
 		return err
 	}
 	data = append([]byte(nil), data...) // the loop may read it after an error

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"highlander/internal/hooks"
 	"highlander/internal/test/suite"
 	"highlander/store"
 	"highlander/store/storetest"
@@ -15,7 +16,7 @@ func TestHintShowsThoughItsNodeHasNeverAskedForALease(t *testing.T) {
 		suite.Must(t, err)
 		defer func() { suite.Must(t, node.Close()) }()
 
-		node.SetHint("aside")
+		hooks.NodeOf(node).NewHintPart()("aside")
 		_, err = node.Inspect(t.Context()) // the first call that uses the store
 		suite.Must(t, err)
 		synctest.Wait()

@@ -10,7 +10,6 @@ import (
 	"highlander"
 	"highlander/internal/base/retry"
 	"highlander/internal/connect/servererr"
-	"highlander/internal/hooks"
 	"highlander/store/internal/leasing"
 )
 
@@ -49,14 +48,6 @@ func (c *Cluster) Inspect(ctx context.Context) (highlander.Report, error) {
 	}
 	return inspection.Report(), nil
 }
-
-// SetHint sets the [highlander.Member.Hint] of this node, and makes the node a member of the
-// cluster if it is not a member yet. It is exported for the highlander command, and is not meant
-// for other programs.
-func (c *Cluster) SetHint(hint hooks.Hint) { hooks.SetOwnHint(c.nodeHint, hint) }
-
-// nodeHint is an alias, so that the embedded field is not exported.
-type nodeHint = hooks.NodeHint
 
 func (c *Cluster) publishHint(text string) {
 	c.start.Do(c.run) // a node that has never been eligible has made no other call

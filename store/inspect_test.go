@@ -47,7 +47,7 @@ func (b *bubble) expectSummary(want string) highlander.Report {
 
 func (b *bubble) release(l highlander.Lease, condition highlander.Condition) {
 	b.Helper()
-	l.(highlander.ConditionSetter).SetCondition(condition)
+	l.SetCondition(condition)
 	if err := l.Release(b.Context()); err != nil {
 		b.Fatal(err)
 	}
@@ -121,7 +121,7 @@ func TestFinishedIDStaysFinishedWhenItsNodeDies(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		client := b.server.Open()
 		lease := b.acquire(b.nodeWith("a", client), "x")
-		lease.(highlander.ConditionSetter).SetCondition(highlander.Condition{Reason: highlander.ReasonFinished})
+		lease.SetCondition(highlander.Condition{Reason: highlander.ReasonFinished})
 		time.Sleep(time.Second)
 		b.expectSummary("finished")
 		client.CutSend()
@@ -159,16 +159,16 @@ func TestCheckpointAndMessagesReachTheNextHolder(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		data := []byte(strings.Repeat("\xff", highlander.MaxCheckpointLen))
 		first := b.acquire(b.node("a"), "x")
-		if err := first.(highlander.Checkpointer).Save(b.Context(), data); err != nil {
+		if err := first.Save(b.Context(), data); err != nil {
 			b.Fatal(err)
 		}
 		b.release(first, highlander.Condition{})
-		if err := first.(highlander.Checkpointer).Save(b.Context(), nil); !errors.Is(err, highlander.ErrLeaseLost) {
+		if err := first.Save(b.Context(), nil); !errors.Is(err, highlander.ErrLeaseLost) {
 			b.Errorf("Save after Release returns %v", err)
 		}
 
 		next := b.acquire(b.node("b"), "x")
-		loaded, err := next.(highlander.Checkpointer).Load(b.Context())
+		loaded, err := next.Load(b.Context())
 		if shown := b.inspect().IDs[0].Checkpoint; err != nil || string(loaded) != string(data) || string(shown) != string(data) {
 			b.Errorf("%d bytes are loaded and %d shown: %v", len(loaded), len(shown), err)
 		}
@@ -177,7 +177,7 @@ func TestCheckpointAndMessagesReachTheNextHolder(t *testing.T) {
 			if err := b.node("operator").Send(b.Context(), "x", "run"); err != nil {
 				b.Fatal(err)
 			}
-			if message := <-next.(highlander.MessageReceiver).Messages(); message != "run" {
+			if message := <-next.Messages(); message != "run" {
 				b.Errorf("the message is %q", message)
 			}
 		}
@@ -200,7 +200,7 @@ func TestForgottenIDIsUnknown(t *testing.T) {
 func TestOverlappingMessagesAreNotRepeated(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		a := b.node("a")
-		messages := b.acquire(a, "x").(highlander.MessageReceiver).Messages()
+		messages := b.acquire(a, "x").Messages()
 		ctx, cancel := context.WithTimeout(b.Context(), time.Second)
 		defer cancel()
 

@@ -34,14 +34,6 @@ type clusterLease struct {
 	released chan struct{} // closed when the release is stored; made by Release
 }
 
-var (
-	_ highlander.Lease           = (*clusterLease)(nil)
-	_ highlander.ConditionSetter = (*clusterLease)(nil)
-	_ highlander.Checkpointer    = (*clusterLease)(nil)
-	_ highlander.MessageReceiver = (*clusterLease)(nil)
-	_ hooks.ServerLease          = (*clusterLease)(nil)
-)
-
 // messageBuffer is how many messages wait for a holder.
 const messageBuffer = 4
 
@@ -70,6 +62,9 @@ func (l *clusterLease) currentEnd() leasing.Instant {
 	return leasing.Instant(sessionEnd)
 }
 
+// Confirm implements [hooks.Lease]. A lease on a server has a deadline, so it is never in doubt.
+func (*clusterLease) Confirm(context.Context) bool { return true }
+
 // IsRidingOut implements [hooks.ServerLease].
 func (l *clusterLease) IsRidingOut() bool { return l.cluster.ridingOut.Load() }
 
@@ -87,7 +82,7 @@ func (l *clusterLease) ReleaseTimeout() time.Duration {
 	return l.cluster.stop.releaseWait(l.cluster.now())
 }
 
-// SetCondition implements highlander.ConditionSetter.
+// SetCondition implements highlander.Lease.
 func (l *clusterLease) SetCondition(condition highlander.Condition) {
 	c := l.cluster
 	c.post(c.ctx, func() { c.node.SetCondition(l.claim, condition) })
@@ -96,17 +91,17 @@ func (l *clusterLease) SetCondition(condition highlander.Condition) {
 // InheritedFailure returns the last failure of the id when the lease began.
 func (l *clusterLease) InheritedFailure() *highlander.Failure { return l.inheritedFailure }
 
-// WasForgotten implements [hooks.JobLease].
+// WasForgotten implements [hooks.Lease].
 func (l *clusterLease) WasForgotten() bool { return l.wasForgotten }
 
-// Pin implements [hooks.JobLease].
+// Pin implements [hooks.Lease].
 func (l *clusterLease) Pin() bool {
 	var pinned bool
 	err := l.cluster.call(func() { pinned = l.cluster.node.Pin(l.claim) })
 	return err == nil && pinned
 }
 
-// Unpin implements [hooks.JobLease].
+// Unpin implements [hooks.Lease].
 func (l *clusterLease) Unpin() {
 	c := l.cluster
 	c.post(c.ctx, func() { c.node.Unpin(l.claim) })
@@ -133,7 +128,7 @@ func (l *clusterLease) CheckMove() error {
 	return refusal
 }
 
-// Messages implements highlander.MessageReceiver.
+// Messages implements highlander.Lease.
 func (l *clusterLease) Messages() <-chan string { return l.inbox() }
 
 func (l *clusterLease) inbox() chan string {

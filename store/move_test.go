@@ -19,7 +19,7 @@ func TestMoveToAHostPrefersItsHeirToANewerProcess(t *testing.T) {
 		b.acquire(holder, "x")
 		go func() { _, _ = standby.Acquire(b.Context(), "x", highlander.AcquireOptions{}) }() // Lookup shows the result
 		time.Sleep(time.Minute)
-		hooks.SetIneligible(b.node("b"), "x", errors.New("no disk"))
+		hooks.NodeOf(b.node("b")).SetIneligible("x", errors.New("no disk"))
 		b.acquire(b.node("b"), "other")
 		before, err := holder.Lookup(b.Context(), "x")
 		suite.Must(b, err)
@@ -35,7 +35,7 @@ func TestMoveToAnIneligibleHostIsRefusedDespiteItsOtherProcess(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		holder := b.node("a")
 		b.acquire(holder, "x")
-		hooks.SetIneligible(b.node("b"), "x", errors.New("no disk"))
+		hooks.NodeOf(b.node("b")).SetIneligible("x", errors.New("no disk"))
 		time.Sleep(time.Minute)
 		b.acquire(b.node("b"), "other")
 

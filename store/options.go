@@ -119,9 +119,6 @@ func (o Options) checkTimes() error {
 	return nil
 }
 
-// MaxStopWithin implements [highlander.StopLimiter]. It returns half of the TTL minus 100 ms.
-func (c *Cluster) MaxStopWithin() time.Duration { return leasing.MaxStopWithin(c.config.TTL) }
-
 // CheckStopWithin returns an error, with the arithmetic, if a child that may take d to
 // stop does not fit into the TTL. Acquire refuses it with the same words.
 func (c *Cluster) CheckStopWithin(d time.Duration) error {

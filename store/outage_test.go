@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/hooks"
 	"highlander/store"
 )
 
@@ -105,7 +106,7 @@ func TestOnlyAFailedWatchEndsASteadyConnection(t *testing.T) {
 	for _, err := range []error{nil, errors.New("connection reset")} {
 		inBubble(t, func(b *bubble) {
 			s := &switchingStore{Store: b.server.Open(), watchErr: err}
-			b.nodeWith("a", s).SetHint("idle")
+			hooks.NodeOf(b.nodeWith("a", s)).NewHintPart()("idle")
 			time.Sleep(time.Minute)
 			if got := s.isSteady.Load(); got != (err == nil) {
 				b.Errorf("each watch returns %v; steady: %t", err, got)

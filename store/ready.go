@@ -6,15 +6,11 @@ import (
 	"fmt"
 
 	"highlander/internal/base/safeerr"
-	"highlander/internal/hooks"
 )
-
-// writeCheck is an alias, so that the embedded field is not exported.
-type writeCheck = hooks.WriteCheck
 
 var errNoWrite = errors.New("the server has not accepted a write from this node yet")
 
-// checkWrite implements [hooks.CheckWrite].
+// checkWrite implements [hooks.Node.CheckWrite].
 func (c *Cluster) checkWrite(ctx context.Context) error {
 	if c.hasWritten() {
 		return nil

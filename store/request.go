@@ -7,8 +7,8 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"highlander"
 	"highlander/internal/base/retry"
+	"highlander/internal/hooks"
 	"highlander/store/internal/leasing"
 )
 
@@ -34,9 +34,9 @@ func (c *Cluster) Move(ctx context.Context, id, to string) error {
 	return c.request(ctx, func(leasing.Request) (leasing.Request, error) { return c.node.RequestMove(id, to) })
 }
 
-// Send implements highlander.MessageSender.
+// Send implements highlander.Cluster.
 func (c *Cluster) Send(ctx context.Context, id, message string) error {
-	if err := highlander.ValidateMessage(message); err != nil {
+	if err := hooks.ValidateMessage(message); err != nil {
 		return fmt.Errorf("send to %q: %w", id, err)
 	}
 	nonce := rand.Uint32()

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"highlander"
 	"highlander/store"
 )
 
@@ -40,7 +39,7 @@ func TestOnlyARenewalStartsBesideAnotherWrite(t *testing.T) {
 			lease := b.acquire(node, fmt.Sprint("job-", i))
 			saves.Go(func() {
 				time.Sleep(time.Until(due) + time.Duration(i)*time.Millisecond)
-				err := lease.(highlander.Checkpointer).Save(b.Context(), []byte("tick"))
+				err := lease.Save(b.Context(), []byte("tick"))
 				if took := time.Since(due); err != nil || took > 2*time.Second {
 					b.Errorf("save %d takes %v, and returns %v", i, took, err)
 				}

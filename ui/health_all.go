@@ -73,7 +73,7 @@ func healthOfAll(list func() []*highlander.Singleton, isReady func([]highlander.
 			for i, s := range singletons {
 				asking.Go(func() { all[i] = s.Status() })
 				if path == "GET /readyz" {
-					asking.Go(func() { writeErrs[i] = hooks.CheckWrite(r.Context(), s) })
+					asking.Go(func() { writeErrs[i] = hooks.NodeOf(s).CheckWrite(r.Context()) })
 				}
 			}
 			asking.Wait()

@@ -41,7 +41,7 @@ func expectJSON(t *testing.T, page *ui.Page, texts ...string) {
 
 func release(t *testing.T, l highlander.Lease, reason highlander.Reason) {
 	t.Helper()
-	l.(highlander.ConditionSetter).SetCondition(highlander.Condition{Reason: reason})
+	l.SetCondition(highlander.Condition{Reason: reason})
 	if err := l.Release(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +57,7 @@ func TestPageThatStartsAfterAnOutageShowsItUntilItIsForgotten(t *testing.T) {
 	expectJSON(t, page, `"spans":[]`, `"state":"vacant"`, `"detail":"last on b, which found the child unhealthy"`,
 		"mailer moved from a#1 to b#1: a#1 was asked to move it", "mailer runs nowhere: b#1 found the child unhealthy")
 
-	if err := watcher.(highlander.Inspector).Forget(t.Context(), "mailer"); err != nil {
+	if err := watcher.Forget(t.Context(), "mailer"); err != nil {
 		t.Fatal(err)
 	}
 	expectJSON(t, page, `"ids":[]`, `"problems":[]`)
@@ -84,7 +84,7 @@ func TestJobIsShownAndAnotherCheckpointIsNot(t *testing.T) {
 		c := highlandertest.New()
 		poller := acquire(t, c.Node("a"), "poller")
 		defer release(t, poller, highlander.ReasonStopped)
-		if err := poller.(highlander.Checkpointer).Save(t.Context(), []byte("cursor")); err != nil {
+		if err := poller.Save(t.Context(), []byte("cursor")); err != nil {
 			t.Fatal(err)
 		}
 

@@ -70,21 +70,24 @@ func acquire(t *testing.T, n highlander.Cluster, id string) highlander.Lease {
 }
 
 func TestPageFollowsATakeOver(t *testing.T) {
-	t.Run("inspector", func(t *testing.T) {
-		followTakeOver(t, func(c highlander.Cluster) highlander.Cluster { return c }, 1)
-	})
-	t.Run("no inspector", func(t *testing.T) {
-		followTakeOver(t, func(c highlander.Cluster) highlander.Cluster { return struct{ highlander.Cluster }{c} }, 2)
+	t.Run("with a history", func(t *testing.T) { followTakeOver(t, ui.Of, 1) })
+	t.Run("only holders", func(t *testing.T) {
+		followTakeOver(t, func(c highlander.Cluster) ui.Source {
+			return func(ctx context.Context) (ui.View, error) {
+				holders, err := c.Holders(ctx)
+				return ui.View{Holders: holders}, err
+			}
+		}, 2)
 	})
 }
 
 // followTakeOver expects so many lines of news in the end. With a history, a lease's end has one.
-func followTakeOver(t *testing.T, wrap func(highlander.Cluster) highlander.Cluster, lines int) {
+func followTakeOver(t *testing.T, sourceOf func(highlander.Cluster) ui.Source, lines int) {
 	c := highlandertest.New()
-	watcher := wrap(c.Node("watcher"))
+	watcher := c.Node("watcher")
 	a, other := acquire(t, c.Node("a"), "mailer"), acquire(t, c.Node("b"), "other")
 	defer other.Release(t.Context())
-	url := serve(t, ui.Of(watcher), ui.Options{})
+	url := serve(t, sourceOf(watcher), ui.Options{})
 	if m := state(t, url); len(m.IDs) != 2 || len(m.News) != 0 {
 		t.Errorf("at first it shows %+v", m)
 	}

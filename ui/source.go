@@ -49,36 +49,16 @@ func ViewOf(report highlander.Report) View {
 	return v
 }
 
-// Of returns a [Source] that asks a cluster. If the cluster is not a [highlander.Inspector], the
-// view has only the holders, and the nodes of a [highlander.MemberLister].
+// Of returns a [Source] that asks a cluster.
 func Of(c highlander.Cluster) Source {
-	if inspector, ok := c.(highlander.Inspector); ok {
-		return func(ctx context.Context) (View, error) {
-			report, err := inspector.Inspect(ctx)
-			return ViewOf(report), err
-		}
-	}
 	return func(ctx context.Context) (View, error) {
-		holders, err := c.Holders(ctx)
-		if err != nil {
-			return View{}, err
-		}
-		var members []highlander.Member
-		if lister, ok := c.(highlander.MemberLister); ok {
-			members, err = lister.Members(ctx)
-		}
-		return View{Nodes: nodesOf(members), Holders: holders}, err
+		report, err := c.Inspect(ctx)
+		return ViewOf(report), err
 	}
 }
 
-// MoveOf returns the Move method of c, for use as [Options.Move]. If c does not implement
-// [highlander.Mover], MoveOf returns nil, and the page then offers no moves.
-func MoveOf(c highlander.Cluster) func(ctx context.Context, id, to string) error {
-	if mover, ok := c.(highlander.Mover); ok {
-		return mover.Move
-	}
-	return nil
-}
+// MoveOf returns c.Move, for use as [Options.Move].
+func MoveOf(c highlander.Cluster) func(ctx context.Context, id, to string) error { return c.Move }
 
 func nodesOf(members []highlander.Member) []Node {
 	var nodes []Node

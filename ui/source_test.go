@@ -5,7 +5,6 @@ import (
 	"net/url"
 	"testing"
 
-	"highlander"
 	"highlander/highlandertest"
 	"highlander/ui"
 )
@@ -13,13 +12,13 @@ import (
 func TestPageMovesIDsOfACluster(t *testing.T) {
 	cluster := highlandertest.New().Node("a")
 	for name, test := range map[string]struct {
-		cluster highlander.Cluster
+		options ui.Options
 		want    int
 	}{
-		"a Mover, which refuses an id without a holder": {cluster, http.StatusConflict},
-		"no Mover": {struct{ highlander.Cluster }{cluster}, http.StatusForbidden},
+		"the cluster refuses an id without a holder": {ui.Options{Move: ui.MoveOf(cluster)}, http.StatusConflict},
+		"without Move": {ui.Options{}, http.StatusForbidden},
 	} {
-		page := serve(t, ui.Of(test.cluster), ui.Options{Move: ui.MoveOf(test.cluster)})
+		page := serve(t, ui.Of(cluster), test.options)
 		answer, err := http.PostForm(page+"api/move", url.Values{"id": {"mailer"}})
 		if err != nil {
 			t.Fatal(err)

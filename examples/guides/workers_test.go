@@ -152,7 +152,7 @@ func stepDown(ctx context.Context, cluster highlander.Cluster, id string) error 
 	if holder.Node != cluster.Node() {
 		return nil // another replica is the holder
 	}
-	return cluster.(highlander.Mover).Move(ctx, id, "")
+	return cluster.Move(ctx, id, "")
 }
 
 func TestOnlyTheHolderStepsDown(t *testing.T) {

@@ -79,7 +79,7 @@ func run(ctx context.Context, addr, adminAddr string) error {
 	public.HandleFunc("POST /orders", shop.order)
 	public.HandleFunc("GET /bestseller", shop.showBestseller)
 
-	page := ui.New(ui.Of(cluster), ui.Options{Title: "Shop", Move: ui.MoveOf(cluster)})
+	page := ui.New(ui.Of(cluster), ui.Options{Title: "Shop", Move: cluster.Move})
 	defer page.Close()
 	prometheus.MustRegister(metrics.OfSupervisor(cluster, workers), metrics.OfCluster(cluster))
 	admin := http.NewServeMux()

@@ -45,7 +45,7 @@ func TestTenantsAreSpreadAddedAndForgotten(t *testing.T) {
 		expectEach := func(n int) {
 			t.Helper()
 			time.Sleep(3 * time.Minute)
-			report, err := c.Node("a").(highlander.Inspector).Inspect(t.Context())
+			report, err := c.Node("a").Inspect(t.Context())
 			counts := map[string]int{}
 			for _, status := range report.IDs {
 				counts[status.Holder.Node]++

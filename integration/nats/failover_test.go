@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/hooks"
 	"highlander/nats"
 	"highlander/store"
 	"highlander/store/storetest"
@@ -102,7 +103,7 @@ func TestDefaultTTLOutlastsAnElection(t *testing.T) {
 	if survived := ttl*98/100 - stop - ttl/16 - ttl/48; survived < election+recovery {
 		t.Errorf("with a TTL of %v a child survives an outage of %v", ttl, survived)
 	}
-	if got, want := openNode(t, "nats://a").MaxStopWithin(), openNode(t, "nats://a", store.WithTTL(ttl)).MaxStopWithin(); got != want {
+	if got, want := hooks.NodeOf(openNode(t, "nats://a")).MaxStopWithin, hooks.NodeOf(openNode(t, "nats://a", store.WithTTL(ttl))).MaxStopWithin; got != want {
 		t.Errorf("by default a child may take %v to stop, and %v with DefaultTTL", got, want)
 	}
 }

@@ -5,8 +5,8 @@ type Slot uint8
 
 // The slots. Range over NumSlots to visit all of them.
 const (
-	MainSlot Slot = iota // the checkpoint of highlander.Checkpointer
-	JobSlot              // the checkpoint of [JobLease]
+	MainSlot Slot = iota // the checkpoint of highlander.Lease.Save
+	JobSlot              // the checkpoint of [Lease.SaveForJob]
 	NumSlots
 )
 

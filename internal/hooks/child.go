@@ -73,7 +73,7 @@ func SetStuck(ctx context.Context, err error) {
 	}
 }
 
-// ConfirmLease calls [Confirmer.Confirm] on the lease of the child that ctx belongs to. A child calls it before
+// ConfirmLease calls [Lease.Confirm] on the lease of the child that ctx belongs to. A child calls it before
 // it starts work on its own initiative. If the lease is lost, ConfirmLease waits until ctx has ended or the
 // singleton has given the lease up, and then returns false. Outside of a child it returns true.
 func ConfirmLease(ctx context.Context) bool {

@@ -4,10 +4,9 @@
 //   - A child to its singleton: [Job], [Holder], and errors such as [FinalError]. These children are
 //     scheduled jobs, the names of crontabs, and commands.
 //   - A child or a run to the supervisors above it: [CallChild] and [RunKey].
-//   - A cluster to a singleton: the optional interfaces [JobLease] and [ServerLease], and what all
-//     clusters implement in the same way, such as [Ending] and [HiddenID].
-//   - A singleton to its cluster: [SetIneligible].
-//   - Singletons and supervisors to the command, ui and metrics: [Tree], [CheckWrite] and [WithAlarm].
+//   - A cluster to its singletons and the command: [Node] and [Lease]. What all clusters implement in the
+//     same way, such as [Ending] and [HiddenID], is here too.
+//   - Singletons and supervisors to the command, ui and metrics: [Tree] and [WithAlarm].
 //   - A node to its store: [Role] and [Stall], and in return [SingleRight].
 //   - A simulation to packages gossip and store: [NewPort] and [CrowdSizer].
 //

@@ -4,7 +4,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"sync"
 
 	"highlander/internal/base/safeerr"
 )
@@ -48,43 +47,13 @@ func encodeFailedChecks(failed []FailedCheck) string {
 	return url.Values{ineligibleKey: values}.Encode()
 }
 
-// NodeHint builds the hint of a node from two parts: what was passed to the node's [Hinter], and the failed
-// eligibility checks of its singletons. A node embeds a pointer to it under an unexported name, so it must not
-// have exported fields or methods.
-type NodeHint struct {
-	publish func(text string)
+// SetIneligible publishes in the hint of the node that its eligibility check for id has failed with err, or
+// removes the id if err is nil. If there is no room for all ids, the hint has those that sort first.
+func (n *Node) SetIneligible(id string, err error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
 
-	mu     sync.Mutex
-	own    string
-	failed []FailedCheck // sorted by id; only those that fit into the hint
-}
-
-// NewNodeHint returns an empty hint that calls publish with each new text. Those calls do not overlap.
-func NewNodeHint(publish func(text string)) *NodeHint { return &NodeHint{publish: publish} }
-
-func (h *NodeHint) hintOfNode() *NodeHint { return h }
-
-// SetOwnHint implements [Hinter] for the node that has embedded h.
-func SetOwnHint(h *NodeHint, hint Hint) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.own = hint.Text()
-	h.publishAll()
-}
-
-// SetIneligible publishes in the hint of a node that its eligibility check for id has failed with err, or
-// removes the id if err is nil. If there is no room for all ids, the hint has those that sort first. It does
-// nothing if the cluster has no hints.
-func SetIneligible(cluster any, id string, err error) {
-	node, ok := cluster.(interface{ hintOfNode() *NodeHint })
-	if !ok {
-		return
-	}
-	h := node.hintOfNode()
-	h.mu.Lock()
-	defer h.mu.Unlock()
-
-	failed := slices.DeleteFunc(slices.Clone(h.failed), func(f FailedCheck) bool { return f.ID == id })
+	failed := slices.DeleteFunc(slices.Clone(n.failed), func(f FailedCheck) bool { return f.ID == id })
 	if err != nil {
 		failed = append(failed, FailedCheck{ID: id, Error: safeerr.Line(safeerr.ForStorage(err.Error()), maxCheckErrorLen)})
 		slices.SortFunc(failed, func(a, b FailedCheck) int { return strings.Compare(a.ID, b.ID) })
@@ -92,10 +61,8 @@ func SetIneligible(cluster any, id string, err error) {
 	for len(encodeFailedChecks(failed)) > maxIneligibleLen {
 		failed = failed[:len(failed)-1]
 	}
-	if !slices.Equal(failed, h.failed) {
-		h.failed = failed
-		h.publishAll()
+	if !slices.Equal(failed, n.failed) {
+		n.failed = failed
+		n.publishHint()
 	}
 }
-
-func (h *NodeHint) publishAll() { h.publish(joinHints(h.own, encodeFailedChecks(h.failed))) }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"time"
-
-	"highlander/internal/connect/servererr"
 )
 
 // Job is a child that does its work in runs, and is idle between them. It keeps its state in the
@@ -30,17 +28,7 @@ func (JobService) Serve(context.Context) error {
 // Control is what a singleton gives a Job beyond the LeaseInfo.
 type Control struct {
 	State Checkpointer // the checkpoint of the id
-	Pinner
-
-	// WasForgotten says that this is the first lease since the id was forgotten: see [JobLease].
-	WasForgotten bool
-
-	// IsLost reports whether the server has lost the record of an id: see [ServerLease]. It is
-	// always false on a cluster without a server.
-	IsLost func(id string) bool
-
-	// LossCause returns the [LossCause] of the lease.
-	LossCause func() servererr.Cause
+	Lease
 
 	// CheckEligibility returns an [IneligibleError] if this node must not start a run. Calls must
 	// not overlap, nor outlast the Job.
@@ -56,7 +44,7 @@ type Control struct {
 	InheritFailures func(FailedRuns)
 }
 
-// Checkpointer is highlander.Checkpointer, which this package cannot import.
+// Checkpointer has the methods Save and Load of a highlander.Lease.
 type Checkpointer interface {
 	Save(ctx context.Context, data []byte) error
 	Load(ctx context.Context) ([]byte, error)

@@ -34,3 +34,7 @@ func IsStandby(ctx context.Context) bool { return RoleOf(ctx) >= Standby }
 
 // IsResting reports whether the role is [Resting].
 func IsResting(ctx context.Context) bool { return RoleOf(ctx) == Resting }
+
+// SingleRight is an optional interface of a store.Store on which creating a record needs every right that
+// updating it needs. Its node is ready once its session is stored, and saves the renewal that would prove that.
+type SingleRight interface{ CreateNeedsAllRights() }

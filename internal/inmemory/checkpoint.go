@@ -8,26 +8,24 @@ import (
 	"highlander/internal/hooks"
 )
 
-var _ hooks.JobLease = (*claim)(nil)
-
-// Save implements highlander.Checkpointer.
+// Save implements highlander.Lease.
 func (cl *claim) Save(ctx context.Context, data []byte) error {
 	return cl.save(ctx, hooks.MainSlot, data)
 }
 
-// Load implements highlander.Checkpointer.
+// Load implements highlander.Lease.
 func (cl *claim) Load(ctx context.Context) ([]byte, error) { return cl.load(ctx, hooks.MainSlot) }
 
-// SaveForJob implements [hooks.JobLease].
+// SaveForJob implements [hooks.Lease].
 func (cl *claim) SaveForJob(ctx context.Context, data []byte) error {
 	return cl.save(ctx, hooks.JobSlot, data)
 }
 
-// LoadForJob implements [hooks.JobLease].
+// LoadForJob implements [hooks.Lease].
 func (cl *claim) LoadForJob(ctx context.Context) ([]byte, error) { return cl.load(ctx, hooks.JobSlot) }
 
 func (cl *claim) save(ctx context.Context, slot hooks.Slot, data []byte) error {
-	if err := highlander.ValidateCheckpoint(data); err != nil {
+	if err := hooks.ValidateCheckpoint(data); err != nil {
 		return err
 	}
 	return cl.useCheckpoint(ctx, func(r *record) {

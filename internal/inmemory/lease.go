@@ -15,9 +15,10 @@ import (
 // Lease that Acquire returns. Its fields are guarded by node.cluster.mu.
 type claim struct {
 	hooks.Ending // finished when the claim has ended, or is about to
-	node         *node
-	id           string
-	opts         highlander.AcquireOptions
+	hooks.NoServer
+	node *node
+	id   string
+	opts highlander.AcquireOptions
 
 	granted chan struct{} // closed when the claim gets the lease
 	token   uint64        // 0 while the claim waits
@@ -41,12 +42,6 @@ type claim struct {
 	onProbation bool
 	countsFrom  time.Time // the end of its probation
 }
-
-var (
-	_ highlander.Checkpointer    = (*claim)(nil)
-	_ highlander.ConditionSetter = (*claim)(nil)
-	_ highlander.MessageReceiver = (*claim)(nil)
-)
 
 // messageBuffer is how many messages wait for a holder.
 const messageBuffer = 4
@@ -117,7 +112,7 @@ func (cl *claim) Expires() time.Time {
 	return cl.expires
 }
 
-// SetCondition implements highlander.ConditionSetter.
+// SetCondition implements highlander.Lease.
 func (cl *claim) SetCondition(condition highlander.Condition) {
 	cl.node.cluster.mu.Lock()
 	defer cl.node.cluster.mu.Unlock()
@@ -132,10 +127,13 @@ func (cl *claim) SetCondition(condition highlander.Condition) {
 // InheritedFailure returns the last failure of the id when the lease began.
 func (cl *claim) InheritedFailure() *highlander.Failure { return cl.inheritedFailure }
 
-// WasForgotten implements [hooks.JobLease].
+// Confirm implements [hooks.Lease].
+func (*claim) Confirm(context.Context) bool { return true }
+
+// WasForgotten implements [hooks.Lease].
 func (cl *claim) WasForgotten() bool { return cl.wasForgotten }
 
-// Messages implements highlander.MessageReceiver.
+// Messages implements highlander.Lease.
 func (cl *claim) Messages() <-chan string { return cl.messages }
 
 // Release hands over to the next in line. It never fails.

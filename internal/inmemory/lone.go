@@ -19,8 +19,8 @@ func NewLone(host string) highlander.Cluster {
 	c := New()
 	c.pkg, c.minToken = "memory", minLoneToken
 	n := &node{cluster: c, base: host, name: nodename.New(host), since: time.Now()}
-	n.NodeHint = hooks.NewNodeHint(n.publishHint)
-	n.SetHint(hooks.LoneHint)
+	n.Link = hooks.LinkTo(&hooks.Node{Publish: n.publishHint})
+	hooks.NodeOf(n).NewHintPart()(hooks.LoneHint)
 	c.nodes = []*node{n}
 	return loneNode{n}
 }

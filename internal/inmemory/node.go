@@ -26,7 +26,7 @@ type node struct {
 	processStart time.Time
 	hint         string
 
-	*hooks.NodeHint // has its own lock, and sets hint
+	hooks.Link // has its own lock, and sets hint
 
 	frozen  bool
 	crashed bool
@@ -36,15 +36,6 @@ type node struct {
 
 	failedMoves placement.FailedMoves[instant]
 }
-
-var (
-	_ highlander.Inspector     = (*node)(nil)
-	_ highlander.MessageSender = (*node)(nil)
-	_ highlander.Placer        = (*node)(nil)
-	_ highlander.Mover         = (*node)(nil)
-	_ highlander.MemberLister  = (*node)(nil)
-	_ hooks.Hinter             = (*node)(nil)
-)
 
 // runs says whether the node was neither crashed nor closed.
 func (n *node) runs() bool { return !n.crashed && !n.closed }
@@ -149,7 +140,7 @@ func (n *node) Holders(ctx context.Context) (holders []highlander.Holder, err er
 	return holders, nil
 }
 
-// Members implements [highlander.MemberLister].
+// Members implements highlander.Cluster.
 func (n *node) Members(ctx context.Context) ([]highlander.Member, error) {
 	n.cluster.mu.Lock()
 	defer n.cluster.mu.Unlock()
@@ -162,9 +153,6 @@ func (n *node) Members(ctx context.Context) ([]highlander.Member, error) {
 	}
 	return members, nil
 }
-
-// SetHint implements [hooks.Hinter].
-func (n *node) SetHint(hint hooks.Hint) { hooks.SetOwnHint(n.NodeHint, hint) }
 
 func (n *node) publishHint(text string) {
 	n.cluster.mu.Lock()
@@ -206,9 +194,9 @@ func (n *node) Move(ctx context.Context, id, to string) error {
 	return nil
 }
 
-// Send implements highlander.MessageSender.
+// Send implements highlander.Cluster.
 func (n *node) Send(ctx context.Context, id, message string) error {
-	if err := cmp.Or(highlander.ValidateID(id), highlander.ValidateMessage(message)); err != nil {
+	if err := cmp.Or(highlander.ValidateID(id), hooks.ValidateMessage(message)); err != nil {
 		return fmt.Errorf("%s: send: %w", n.cluster.pkg, err)
 	}
 	n.cluster.mu.Lock()

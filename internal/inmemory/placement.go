@@ -25,9 +25,6 @@ type placer struct {
 	dueAt          time.Time   // zero if no review is scheduled
 }
 
-// SpreadQuietTime implements highlander.Placer.
-func (*node) SpreadQuietTime() time.Duration { return placement.QuietTime }
-
 // ProcessStart returns the time that highlander.WithPriorityNewest uses for this node. It grows by
 // at least a millisecond from node to node, even if no time has passed.
 func (n *node) ProcessStart() time.Time { return n.processStart }
@@ -108,7 +105,7 @@ func (c *Cluster) inheritDemotions(id string) {
 	}
 }
 
-// Pin implements [hooks.JobLease].
+// Pin implements [hooks.Lease].
 func (cl *claim) Pin() bool {
 	cl.node.cluster.mu.Lock()
 	defer cl.node.cluster.mu.Unlock()
@@ -116,7 +113,7 @@ func (cl *claim) Pin() bool {
 	return cl.pinned
 }
 
-// Unpin implements [hooks.JobLease].
+// Unpin implements [hooks.Lease].
 func (cl *claim) Unpin() {
 	cl.node.cluster.mu.Lock()
 	defer cl.node.cluster.mu.Unlock()

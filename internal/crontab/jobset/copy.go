@@ -80,5 +80,5 @@ func (s *Set) publishCopy() {
 	// file.
 	c.Bad = s.reloadErr != nil
 	c.Stale = s.stale
-	s.Hint.SetHint(c.Hint())
+	s.setHint(c.Hint())
 }

@@ -3,8 +3,6 @@ package jobset
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -52,19 +50,13 @@ func (nameService) DrainTime() time.Duration { return nameDrainTime }
 
 // Serve serves all jobs of the crontab for as long as this node has the crontab's name lease.
 func (n nameService) Serve(ctx context.Context, control hooks.Control) error {
-	inspector, ok := n.set.cluster.(highlander.Inspector)
-	if !ok {
-		return fmt.Errorf("%w: a named crontab needs a cluster that is a highlander.Inspector", errors.ErrUnsupported)
-	}
-
 	lease, _ := highlander.FromContext(ctx)
 	badDisk := make(diskErrors, 1)
 	options := []highlander.Option{highlander.WithObserver(badDisk.observe)}
 	h := &nameHolder{
-		group:      newGroup(ctx, n.set, nameLease{Pinner: control.Pinner, lease: lease}, options),
+		group:      newGroup(ctx, n.set, nameLease{Pinner: control, lease: lease}, options),
 		badDisk:    badDisk,
 		messages:   lease.Messages(),
-		inspector:  inspector,
 		state:      control.State,
 		isLost:     control.IsLost,
 		log:        n.set.Logger.With("id", lease.ID, "node", lease.Node),
@@ -93,12 +85,11 @@ func (n nameLease) isHeld() bool { return hooks.IsHeld(n.lease) }
 // the goroutine that calls hold.
 type nameHolder struct {
 	*group
-	inspector highlander.Inspector
-	state     hooks.Checkpointer
-	isLost    func(id string) bool
-	log       *slog.Logger
-	badDisk   diskErrors
-	messages  <-chan string
+	state    hooks.Checkpointer
+	isLost   func(id string) bool
+	log      *slog.Logger
+	badDisk  diskErrors
+	messages <-chan string
 
 	checkInterval time.Duration    // the longest wait before a failed eligibility check is repeated
 	failingSince  time.Time        // zero unless this holder has published a failed check
@@ -346,7 +337,7 @@ func (h *nameHolder) openJoiningJobs(ctx context.Context, joining []Job, formers
 func (h *nameHolder) inspect(ctx context.Context) (highlander.Report, error) {
 	pause := retry.Backoff{First: firstRetry, Max: retryInterval}
 	for {
-		report, err := h.inspector.Inspect(ctx)
+		report, err := h.set.cluster.Inspect(ctx)
 		if err == nil || !pause.Sleep(ctx) {
 			return report, err
 		}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"highlander"
+	"highlander/internal/hooks"
 )
 
 func TestLargestCrontabFitsItsCheckpoint(t *testing.T) {
@@ -12,7 +12,7 @@ func TestLargestCrontabFitsItsCheckpoint(t *testing.T) {
 	for i := range MaxNamedJobs {
 		r.add(fmt.Sprint("job-", i))
 	}
-	must(t, highlander.ValidateCheckpoint(r.encode(true)))
+	must(t, hooks.ValidateCheckpoint(r.encode(true)))
 }
 
 // The checkpoint of a name must stay readable.

@@ -121,7 +121,7 @@ func (h *nameHolder) startChecks(ctx context.Context, check func(context.Context
 	return func() {
 		cancel()
 		_ = h.check.repeat() // ctx is canceled, so this only waits for a running check
-		hooks.SetIneligible(h.set.cluster, h.set.Name, nil)
+		hooks.NodeOf(h.set.cluster).SetIneligible(h.set.Name, nil)
 	}
 }
 
@@ -134,7 +134,7 @@ func (h *nameHolder) recheck(ctx context.Context) error {
 	err := h.check.repeat()
 	if err == nil {
 		h.recheckAt, h.failingSince = nil, time.Time{}
-		hooks.SetIneligible(h.set.cluster, h.set.Name, nil)
+		hooks.NodeOf(h.set.cluster).SetIneligible(h.set.Name, nil)
 		for _, l := range h.lines {
 			notify(l.changed)
 		}
@@ -148,7 +148,7 @@ func (h *nameHolder) recheck(ctx context.Context) error {
 			cause = fmt.Errorf("%w (an @reboot or background program may be the cause, so a move waits up to ten minutes)", cause)
 		}
 		h.log.Warn("eligibility check failed, starting no runs until it passes or the crontab has moved", "error", cause)
-		hooks.SetIneligible(h.set.cluster, h.set.Name, cause)
+		hooks.NodeOf(h.set.cluster).SetIneligible(h.set.Name, cause)
 	}
 
 	// Repeat the check often at first, so that a long interval does not prolong a short failure.

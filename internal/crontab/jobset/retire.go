@@ -21,7 +21,7 @@ const reviewInterval = 30 * time.Second
 func (h *nameHolder) retire(ctx context.Context) time.Duration {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	report, err := h.inspector.Inspect(ctx)
+	report, err := h.set.cluster.Inspect(ctx)
 	if err != nil {
 		return retryInterval
 	}
@@ -77,7 +77,7 @@ func (r removedJob) mayBeAwaited() bool {
 // forget deletes the records of one removed job from the cluster, and reports whether they are
 // gone.
 func (h *nameHolder) forget(ctx context.Context, id string, last removedJob) bool {
-	if err := h.inspector.Forget(ctx, id); err != nil {
+	if err := h.set.cluster.Forget(ctx, id); err != nil {
 		return errors.Is(err, highlander.ErrUnknownID)
 	}
 

@@ -39,10 +39,6 @@ type Config struct {
 	// before each attempt and after a failed one: see nodeCheck.
 	Options []highlander.Option
 
-	// Hint receives a summary of this node's copy of the crontab: see [Copy]. If Hint is nil, the
-	// summary goes directly to the cluster.
-	Hint hooks.Hinter
-
 	// OnChange, if set, is called with the singletons and schedulers that this node should monitor,
 	// at the start and whenever they change. Calls do not overlap.
 	OnChange func([]*highlander.Singleton, []*cron.Scheduler)
@@ -52,6 +48,7 @@ type Config struct {
 type Set struct {
 	Config
 	cluster   highlander.Cluster
+	setHint   func(hooks.Hint)      // publishes this node's [Copy]
 	singleton *highlander.Singleton // holds the crontab's name lease; nil if the crontab has no name
 	queue     *queue
 
@@ -81,9 +78,7 @@ type Set struct {
 func New(c highlander.Cluster, cfg Config) *Set {
 	s := &Set{Config: cfg, cluster: c, queue: newQueue(cfg.MaxRuns), updated: make(chan struct{}, 1), reloaded: make(chan struct{}, 1)}
 	s.Logger = async.Logger(cfg.Logger)
-	if s.Hint == nil {
-		s.Hint = hooks.ShareHint(c).NewPart()
-	}
+	s.setHint = hooks.NodeOf(c).NewHintPart()
 	if s.Name != "" {
 		s.singleton = s.wrapName()
 	}

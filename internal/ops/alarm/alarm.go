@@ -43,10 +43,6 @@ type Receivers struct {
 	// been delivered.
 	Notify func(Message) error
 
-	// Hint publishes to the cluster that Notify keeps failing on this node, so that "highlander status" can
-	// warn of it. It may be nil.
-	Hint hooks.Hinter
-
 	// Done is closed when the exiting process can wait no longer for retries of Notify. It may be nil.
 	Done <-chan struct{}
 }

@@ -12,6 +12,7 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/internal/crontab/cronline"
+	"highlander/internal/hooks"
 	"highlander/internal/ops/problems"
 )
 
@@ -397,7 +398,7 @@ func TestRecordHasRoomForFiftySeparateNotifications(t *testing.T) {
 	if stored, ok := parseRecord(checkpoint); !ok || len(stored.Notifications) != len(included.Notifications) || len(stored.Notifications) < 50 {
 		t.Errorf("the record has %d of %d notifications", len(stored.Notifications), len(included.Notifications))
 	}
-	if err := highlander.ValidateCheckpoint(checkpoint); err != nil {
+	if err := hooks.ValidateCheckpoint(checkpoint); err != nil {
 		t.Error(err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/internal/crontab/cronline"
+	"highlander/internal/hooks"
 	"highlander/internal/ops/problems"
 )
 
@@ -98,7 +99,7 @@ func expectTexts(t *testing.T, messages []Message, want ...string) {
 func (b *bench) handOver() *tracker {
 	old := b.tracker
 	checkpoint, included := old.encode()
-	if err := highlander.ValidateCheckpoint(checkpoint); err != nil {
+	if err := hooks.ValidateCheckpoint(checkpoint); err != nil {
 		b.t.Fatal(err)
 	}
 	old.markStored(included)

@@ -42,13 +42,13 @@ func (w *Watcher) notifyNext(ctx context.Context) {
 
 // setHint publishes whether --notify keeps failing on this node, so that "highlander status" can warn of it.
 func (w *Watcher) setHint(keepsFailing bool) {
-	if w.to.Hint == nil || keepsFailing == w.isHinted {
+	if keepsFailing == w.isHinted {
 		return
 	}
 	if w.isHinted = keepsFailing; keepsFailing {
-		w.to.Hint.SetHint(problems.NotifyFailsHint)
+		w.hint(problems.NotifyFailsHint)
 	} else {
-		w.to.Hint.SetHint("")
+		w.hint("")
 	}
 }
 
@@ -85,8 +85,7 @@ func (w *Watcher) pauseBeforeExit(attempt int) time.Duration {
 }
 
 func (w *Watcher) nextCall() (*notification, Message) {
-	_, isHeld := w.checkpointer()
-	return w.tracker.nextCall(time.Now(), isHeld && w.isLoaded && w.saved != nil)
+	return w.tracker.nextCall(time.Now(), w.holdsLease() && w.isLoaded && w.saved != nil)
 }
 
 // call runs --notify for m and saves the result, even if ctx has ended during the call.

@@ -39,7 +39,7 @@ func TestWatcherAddsNoVisibleID(t *testing.T) {
 				defer running.Wait()
 				ctx, stop := context.WithCancel(t.Context())
 				defer stop()
-				w := NewWatcher(c.(Cluster), Program{IDs: []string{"mailer"}}, Receivers{Send: func(m Message) { t.Errorf("it sends %q", m.Text) }})
+				w := NewWatcher(c, Program{IDs: []string{"mailer"}}, Receivers{Send: func(m Message) { t.Errorf("it sends %q", m.Text) }})
 				running.Go(func() { w.Run(ctx) })
 				time.Sleep(time.Minute)
 
@@ -60,7 +60,7 @@ func TestWatcherAddsNoVisibleID(t *testing.T) {
 // runOnce is a process of "highlander run --restart no --notify" whose command returns result.
 // Its watcher starts late, when the command has ended.
 func runOnce(t *testing.T, c highlander.Cluster, result error, notify func(Message) error) {
-	w := NewWatcher(c.(Cluster), Program{IDs: []string{"migrate"}, NoRestart: true}, Receivers{Send: func(Message) {}, Notify: notify})
+	w := NewWatcher(c, Program{IDs: []string{"migrate"}, NoRestart: true}, Receivers{Send: func(Message) {}, Notify: notify})
 	ctx, stop := context.WithCancel(t.Context())
 	ctx = hooks.WithAlarm(ctx, func(ctx context.Context, id string, f highlander.Failure, isFinal bool) {
 		w.NoteSent(OfFailure(ctx, id, f, isFinal))
@@ -125,7 +125,7 @@ func TestLastCallsEndWhenTheProcessHasNoMoreTime(t *testing.T) {
 		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 		defer stop()
 		to := Receivers{Send: func(Message) {}, Notify: func(Message) error { return errors.New("502") }, Done: ctx.Done()}
-		NewWatcher(c.(Cluster), Program{IDs: []string{"migrate"}, NoRestart: true}, to).Run(ctx)
+		NewWatcher(c, Program{IDs: []string{"migrate"}, NoRestart: true}, to).Run(ctx)
 		if took := time.Since(start); took != time.Minute {
 			t.Errorf("the watcher has ended after %v", took)
 		}
@@ -142,7 +142,7 @@ func TestShutdownDuringACallDoesNotRepeatIt(t *testing.T) {
 		for _, name := range []string{"b", "c"} {
 			c := cluster.Node(name)
 			ctx, stop := context.WithTimeout(t.Context(), 5*time.Second)
-			NewWatcher(c.(Cluster), Program{IDs: []string{"migrate"}, NoRestart: true}, Receivers{Send: func(Message) {}, Notify: func(m Message) error {
+			NewWatcher(c, Program{IDs: []string{"migrate"}, NoRestart: true}, Receivers{Send: func(Message) {}, Notify: func(m Message) error {
 				time.Sleep(15 * time.Second)
 				calls = append(calls, m)
 				return nil
@@ -156,7 +156,7 @@ func TestShutdownDuringACallDoesNotRepeatIt(t *testing.T) {
 
 // inspectHook is a cluster that calls a function before each Inspect.
 type inspectHook struct {
-	Cluster
+	highlander.Cluster
 	before func()
 }
 
@@ -173,7 +173,7 @@ func TestShutdownDuringARoundAddsNoCallToTheLastAttempts(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		calls := 0
-		c := inspectHook{cluster.Node("b").(Cluster), func() {
+		c := inspectHook{cluster.Node("b"), func() {
 			if calls > 0 && ctx.Err() == nil {
 				time.Sleep(time.Minute) // until the retry of the first call is due
 				stop()
@@ -209,7 +209,7 @@ func TestFailedProcessOutwaitsAReplicaThatIsLeaving(t *testing.T) {
 }
 
 // readOnly is a cluster whose leases cannot save.
-type readOnly struct{ Cluster }
+type readOnly struct{ highlander.Cluster }
 
 func (c readOnly) Acquire(ctx context.Context, id string, o highlander.AcquireOptions) (highlander.Lease, error) {
 	l, err := c.Cluster.Acquire(ctx, id, o)
@@ -227,7 +227,7 @@ func TestFailureWaitsForTheRecordUntilTheProcessExits(t *testing.T) {
 		runOnce(t, cluster.Node("a"), errors.New("exit 5"), nil)
 
 		var calls []Message
-		c := readOnly{cluster.Node("b").(Cluster)}
+		c := readOnly{cluster.Node("b")}
 		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 		defer stop()
 		NewWatcher(c, Program{IDs: []string{"migrate"}, NoRestart: true}, Receivers{Send: func(Message) {}, Notify: func(m Message) error {
@@ -246,12 +246,10 @@ func TestStatusWarnsWhileNotifyKeepsFailing(t *testing.T) {
 		cluster := highlandertest.New()
 		runOnce(t, cluster.Node("a"), errors.New("exit 5"), nil)
 
-		c, start := cluster.Node("b").(Cluster), time.Now()
-		hint := hooks.ShareHint(c)
-		hint.NewPart().SetHint(jobset.Copy{Bad: true}.Hint())
+		c, start := cluster.Node("b"), time.Now()
+		hooks.NodeOf(c).NewHintPart()(jobset.Copy{Bad: true}.Hint())
 		w := NewWatcher(c, Program{IDs: []string{"migrate"}, NoRestart: true}, Receivers{
 			Send: func(Message) {},
-			Hint: hint.NewPart(),
 			Notify: func(Message) error {
 				if time.Since(start) < time.Minute {
 					return errors.New("502")
@@ -287,7 +285,7 @@ func TestStatusWarnsWhileNotifyKeepsFailing(t *testing.T) {
 func TestRunThatIsRecordedJustBeforeAHandOverIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := highlandertest.New()
-		a, b := cluster.Node("a").(Cluster), cluster.Node("b").(Cluster)
+		a, b := cluster.Node("a"), cluster.Node("b")
 		lease, err := a.Acquire(t.Context(), "job", highlander.AcquireOptions{})
 		suite.Must(t, err)
 
@@ -308,7 +306,7 @@ func TestRunThatIsRecordedJustBeforeAHandOverIsReported(t *testing.T) {
 		// InRow is zero, because a later run has already succeeded.
 		started := time.Now().Add(-2 * recoverAfter)
 		failure := highlander.Failure{Tick: started, Time: started, Node: "c", Error: "interrupted"}
-		lease.(highlander.ConditionSetter).SetCondition(highlander.Condition{Failure: &failure})
+		lease.SetCondition(highlander.Condition{Failure: &failure})
 		suite.Must(t, lease.Release(ctx))
 		_, err = b.Acquire(ctx, "job", highlander.AcquireOptions{})
 		suite.Must(t, err)
@@ -325,7 +323,7 @@ func TestRunThatIsRecordedJustBeforeAHandOverIsReported(t *testing.T) {
 // A late result has corrected an interrupted run between two rounds, so no cluster report shows the failure.
 func TestRunThatIsCorrectedBeforeTheNextRoundIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := highlandertest.New().Node("a").(Cluster)
+		c := highlandertest.New().Node("a")
 		_, err := c.Acquire(t.Context(), "job", highlander.AcquireOptions{})
 		suite.Must(t, err)
 

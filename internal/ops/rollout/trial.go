@@ -48,14 +48,6 @@ const (
 	pollTimeout = 5 * time.Second
 )
 
-// Cluster is what a [Trial] needs from a cluster. All clusters of this project implement it.
-type Cluster interface {
-	highlander.Cluster
-	highlander.Inspector
-	highlander.Mover
-	hooks.Hinter
-}
-
 // Mark is a flag that outlives the process. It is set while the child runs on trial, so the next process on the
 // host can tell that this process died during a try, as in an OOM kill of its container. There is one mark for
 // each id and revision.
@@ -71,7 +63,8 @@ type Mark interface {
 // [Trial.Eligibility] to wrap its child and checks, and [Trial.Watch] must run at the same time. All methods
 // may be called concurrently.
 type Trial struct {
-	cluster Cluster
+	cluster highlander.Cluster
+	setHint func(hooks.Hint)
 	id      string
 	mark    Mark
 	log     *slog.Logger
@@ -90,11 +83,12 @@ type Trial struct {
 	isHealthy    bool // the last health check has passed, and no run has failed or was stopped since
 }
 
-// New returns the trial of a revision on a node that is about to wait for id. It sets the node's hint.
-func New(cluster Cluster, id, revision string, mark Mark, log *slog.Logger) *Trial {
-	t := &Trial{cluster: cluster, id: id, mark: mark, log: log.With("id", id, "revision", revision)}
+// New returns the trial of a revision on a node that is about to wait for id. It publishes the state of
+// the trial with setHint.
+func New(cluster highlander.Cluster, setHint func(hooks.Hint), id, revision string, mark Mark, log *slog.Logger) *Trial {
+	t := &Trial{cluster: cluster, setHint: setHint, id: id, mark: mark, log: log.With("id", id, "revision", revision)}
 	t.candidate = candidate{id: id, own: RevisionState{Node: cluster.Node(), Revision: revision, idSum: sumOf(id)}}
-	cluster.SetHint(t.candidate.own.hint())
+	setHint(t.candidate.own.hint())
 	if mark.TakeOver() {
 		// The previous process died while it ran the child on trial. Schedule no retry, because each new
 		// process would count its failures from zero, and the retries would never end.
@@ -262,7 +256,7 @@ func (t *Trial) update(change func(c *candidate, now time.Time)) {
 		return
 	}
 
-	t.cluster.SetHint(own.hint())
+	t.setHint(own.hint())
 	switch {
 	case own.Passed && !before.Passed:
 		t.log.Info("the revision has passed, and this node is ready")

@@ -10,6 +10,7 @@ import (
 
 	"highlander"
 	"highlander/highlandertest"
+	"highlander/internal/hooks"
 )
 
 type noMark struct{}
@@ -21,7 +22,7 @@ func (noMark) TakeOver() bool { return false }
 func newTrial(t *testing.T) *Trial {
 	node := highlandertest.New().Node("me")
 	t.Cleanup(func() { _ = node.Close() }) // it cannot fail
-	return New(node.(Cluster), "api", "v2", noMark{}, slog.New(slog.DiscardHandler))
+	return New(node, hooks.NodeOf(node).NewHintPart(), "api", "v2", noMark{}, slog.New(slog.DiscardHandler))
 }
 
 func TestReadinessNamesTheNodesOwnCheck(t *testing.T) {

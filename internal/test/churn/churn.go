@@ -49,7 +49,7 @@ func Test(t *testing.T, open Open, url string) {
 type cluster struct {
 	t       *testing.T
 	nodes   [2]*store.Cluster
-	workers []highlander.Checkpointer
+	workers []highlander.Lease
 	jobs    *highlander.Supervisor
 	added   int // jobs so far
 }
@@ -68,7 +68,7 @@ func start(t *testing.T, open Open, url string) *cluster {
 	for i := range workers {
 		lease, err := c.nodes[0].Acquire(ctx, fmt.Sprint("worker-", i), highlander.AcquireOptions{})
 		suite.Must(t, err)
-		c.workers = append(c.workers, lease.(highlander.Checkpointer))
+		c.workers = append(c.workers, lease)
 	}
 	c.awaitOnlyWorkers(c.nodes[1]) // a node does not watch before its first call
 

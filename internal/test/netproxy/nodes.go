@@ -22,7 +22,7 @@ type Server interface {
 // that all servers have. Each node has a proxy of its own, whose address open gets. The TTL is for the
 // checks that wait until a lease has run out.
 func Fixture(t *testing.T, server Server, addr string, ttl time.Duration, open func(addr string, options ...store.Option) (*store.Cluster, error)) highlandertest.Fixture {
-	if strings.Contains(t.Name(), "/Leases") || strings.Contains(t.Name(), "/Optional") {
+	if strings.Contains(t.Name(), "/Leases") || strings.Contains(t.Name(), "/Features") {
 		ttl = time.Minute // a busy machine makes nobody lose a lease
 	}
 	if strings.Contains(t.Name(), "/a_short_restart") {

@@ -12,22 +12,15 @@ import (
 type backend interface {
 	// join starts a node. After crash, no other node hears from it again. The node is nil if ctx
 	// has ended while it was looking for the others.
-	join(ctx context.Context, name string) (n node, crash func())
+	join(ctx context.Context, name string) (n highlander.Cluster, crash func())
 
 	// sharesNames reports whether two running nodes may have the same name.
 	sharesNames() bool
 
 	// operator returns a node for one command.
-	operator() (n node, done func())
+	operator() (n highlander.Cluster, done func())
 
 	close()
-}
-
-// node is what the nodes of all backends can do.
-type node interface {
-	highlander.Cluster
-	highlander.Inspector
-	highlander.Mover
 }
 
 func newBackend(t *testing.T, c Cluster, r *recorder) backend {
@@ -38,21 +31,21 @@ func newBackend(t *testing.T, c Cluster, r *recorder) backend {
 		return newServer(c, r)
 	}
 	cluster := highlandertest.New()
-	return &memory{Cluster: cluster, console: cluster.Node("operator").(node)}
+	return &memory{Cluster: cluster, console: cluster.Node("operator")}
 }
 
 // memory is the backend of package highlandertest.
 type memory struct {
 	*highlandertest.Cluster
-	console node // it stays, since every node that joins or leaves delays spreading
+	console highlander.Cluster // it stays, since every node that joins or leaves delays spreading
 }
 
-func (m *memory) join(_ context.Context, name string) (node, func()) {
-	return m.Node(name).(node), func() { m.Crash(name) }
+func (m *memory) join(_ context.Context, name string) (highlander.Cluster, func()) {
+	return m.Node(name), func() { m.Crash(name) }
 }
 
 func (*memory) sharesNames() bool { return false }
 
-func (m *memory) operator() (node, func()) { return m.console, func() {} }
+func (m *memory) operator() (highlander.Cluster, func()) { return m.console, func() {} }
 
 func (m *memory) close() { _ = m.console.Close() }

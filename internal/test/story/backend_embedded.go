@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"highlander"
+
 	"highlander/gossip"
 	"highlander/internal/base/retry"
 	"highlander/internal/hooks"
@@ -98,7 +100,7 @@ func (e *embedded) setIsolated(machine int, isolated bool) {
 	e.network.SetIsolated(firstPort(machine).Addr(), isolated)
 }
 
-func (e *embedded) join(ctx context.Context, name string) (node, func()) {
+func (e *embedded) join(ctx context.Context, name string) (highlander.Cluster, func()) {
 	return e.joinOn(ctx, Host(name).machine(), name)
 }
 
@@ -109,7 +111,7 @@ func (e *embedded) usersPerFolder() int {
 	return 2 // in a deploy with Surge, the new process waits for the old process's folder
 }
 
-func (e *embedded) joinOn(ctx context.Context, machine int, name string) (_ node, crash func()) {
+func (e *embedded) joinOn(ctx context.Context, machine int, name string) (_ highlander.Cluster, crash func()) {
 	port := e.network.Listen(firstPort(machine))
 	folder, leaveFolder := e.folders.take(owner{machine, name}, e.usersPerFolder())
 	n := &embeddedNode{machine: machine, isIdle: name == idleName}
@@ -178,7 +180,7 @@ func (e *embedded) steadyNodes() []*embeddedNode {
 }
 
 // operator waits for a node on any machine, as the command asks any.
-func (e *embedded) operator() (node, func()) {
+func (e *embedded) operator() (highlander.Cluster, func()) {
 	for ; ; time.Sleep(startInterval) {
 		if steady := e.steadyNodes(); len(steady) > 0 {
 			return steady[rand.N(len(steady))], func() {}

@@ -76,11 +76,11 @@ func (s *server) startNeighbours() (stop func()) {
 	}
 }
 
-func (s *server) join(_ context.Context, name string) (node, func()) {
+func (s *server) join(_ context.Context, name string) (highlander.Cluster, func()) {
 	return s.joinWith(name, cmp.Or(s.config.TTLOf[Host(name)], s.config.ttl()))
 }
 
-func (s *server) joinWith(name string, ttl time.Duration) (_ node, crash func()) {
+func (s *server) joinWith(name string, ttl time.Duration) (_ highlander.Cluster, crash func()) {
 	client := s.Open()
 	var records store.Store = client
 	if s.mirror != nil {
@@ -105,7 +105,7 @@ func (s *server) joinWith(name string, ttl time.Duration) (_ node, crash func())
 
 func (*server) sharesNames() bool { return true }
 
-func (s *server) operator() (node, func()) {
+func (s *server) operator() (highlander.Cluster, func()) {
 	n, _ := s.join(context.Background(), "operator")
 	return n, func() { _ = n.Close() }
 }

@@ -130,7 +130,7 @@ type PauseLine struct{ ID string }
 
 func (a PauseLine) do(w *world) {
 	from := now()
-	err := w.operate(func(ctx context.Context, n node) error {
+	err := w.operate(func(ctx context.Context, n highlander.Cluster) error {
 		report, err := n.Inspect(ctx)
 		if err != nil {
 			return err

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"highlander"
+
 	"highlander/cron"
 	"highlander/internal/connect/servererr"
 )
@@ -181,7 +183,7 @@ type Request struct {
 
 func (a Request) do(w *world) {
 	from := now()
-	err := w.operate(func(ctx context.Context, n node) error {
+	err := w.operate(func(ctx context.Context, n highlander.Cluster) error {
 		switch jobs := cron.NewClient(n); a.Verb {
 		case Move:
 			return n.Move(ctx, a.ID, string(a.To))

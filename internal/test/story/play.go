@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"highlander"
+
 	"highlander/internal/sys/boottime"
 )
 
@@ -83,7 +85,7 @@ func (w *world) play(s Story) *Journal {
 func (w *world) takeSnapshot() {
 	synctest.Wait()
 	var snapshot Snapshot
-	snapshot.Err = w.operate(func(ctx context.Context, n node) (err error) {
+	snapshot.Err = w.operate(func(ctx context.Context, n highlander.Cluster) (err error) {
 		snapshot.Report, err = n.Inspect(ctx)
 		return err
 	})
@@ -92,7 +94,7 @@ func (w *world) takeSnapshot() {
 }
 
 // operate calls use with a node that serves no id, like that of the command line.
-func (w *world) operate(use func(context.Context, node) error) error {
+func (w *world) operate(use func(context.Context, highlander.Cluster) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
 	defer cancel()
 	n, done := w.backend.operator()

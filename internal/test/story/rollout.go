@@ -60,20 +60,16 @@ func (v Version) revision() string { return fmt.Sprint("v", int(v)) }
 
 // newTrial gives the process the revision of its version, as --revision does.
 func (p *process) newTrial(w Worker) *rollout.Trial {
-	cluster := readinessRecorder{p.node.(rollout.Cluster), p}
-	return rollout.New(cluster, w.ID, p.Version.revision(), p.tryMark, suite.Logger())
+	setHint := hooks.NodeOf(p.node).NewHintPart()
+	return rollout.New(p.node, func(hint hooks.Hint) {
+		setHint(hint)
+		p.recordReadiness(hint)
+	}, w.ID, p.Version.revision(), p.tryMark, suite.Logger())
 }
 
-// readinessRecorder records the readiness that a process announces to its cluster.
-type readinessRecorder struct {
-	rollout.Cluster
-	process *process
-}
-
-func (r readinessRecorder) SetHint(hint hooks.Hint) {
-	r.Cluster.SetHint(hint)
+// recordReadiness records the readiness that the process has announced to its cluster.
+func (p *process) recordReadiness(hint hooks.Hint) {
 	state, _ := rollout.RevisionStateOf(highlander.Member{Hint: hint.Text()})
-	p := r.process
 	p.record(func(*Journal) {
 		switch wasReady := p.isReady(Span{Never, Never}); {
 		case wasReady && !state.Passed:

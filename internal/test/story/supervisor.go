@@ -32,7 +32,7 @@ type supervisor struct {
 type process struct {
 	*Process // guarded by the recorder
 	recorder *recorder
-	node     node
+	node     highlander.Cluster
 	crontab  *jobset.Set    // nil if the program has none
 	trial    *rollout.Trial // nil unless a worker has Revisions
 	tryMark  tryMark
@@ -114,7 +114,7 @@ func (s *supervisor) runProcess(ctx context.Context) {
 
 // probe repeats the check of the readiness probe until it passes or ctx ends.
 func (p *process) probe(ctx context.Context) {
-	for hooks.CheckWrite(ctx, p.node) != nil {
+	for hooks.NodeOf(p.node).CheckWrite(ctx) != nil {
 		if !retry.Sleep(ctx, probeInterval) {
 			return
 		}

@@ -12,7 +12,7 @@ import (
 )
 
 // triggerAndWait triggers a job through n. An operator then waits for the run, while the story goes on.
-func (w *world) triggerAndWait(ctx context.Context, n node, id string) error {
+func (w *world) triggerAndWait(ctx context.Context, n highlander.Cluster, id string) error {
 	from := now()
 	trigger := func(ctx context.Context) error { return cron.NewClient(n).Trigger(ctx, id) }
 	follower, err := runwait.Trigger(ctx, id, trigger, n.Inspect)
@@ -47,7 +47,7 @@ func (w *world) inspector() (inspect runwait.Inspect, done func()) {
 	}, func() {}
 }
 
-func inspectInTime(ctx context.Context, n node) (highlander.Report, error) {
+func inspectInTime(ctx context.Context, n highlander.Cluster) (highlander.Report, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	return n.Inspect(ctx)

@@ -27,7 +27,7 @@ func newObserver(t *testing.T, url string) observer {
 	node, _, err := c.Join(t.Context())
 	must(t, err)
 	t.Cleanup(func() { _ = node.Close() })
-	return observer{t, node.(highlander.Inspector)}
+	return observer{t, node}
 }
 
 // await waits until the only id has a status that ok accepts, and returns that.

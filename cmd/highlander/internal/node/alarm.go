@@ -32,7 +32,6 @@ func (c AlarmConfig) isEmpty() bool { return c.Notify == nil && c.OnFailure == n
 type Alarm struct {
 	cfg     AlarmConfig
 	cluster highlander.Cluster
-	hint    *hooks.SharedHint // nil before the join
 	timeout time.Duration
 	log     *slog.Logger
 	queue   *async.Queue
@@ -53,7 +52,7 @@ type Alarm struct {
 // Call [Alarm.Close] when no singleton is served any more.
 func (n *Node) NewAlarm(ctx context.Context) *Alarm {
 	log := n.cfg.Log
-	a := &Alarm{cfg: n.cfg.Alarm, cluster: n.joined, hint: n.hint, timeout: AlarmTimeout, log: log, stopWatching: func() {}}
+	a := &Alarm{cfg: n.cfg.Alarm, cluster: n.joined, timeout: AlarmTimeout, log: log, stopWatching: func() {}}
 	a.slots = make(chan struct{}, maxAlarmCommands)
 	a.ctx, a.stop = context.WithCancelCause(ctx)
 	a.queue = async.NewQueue(func(n int) { log.Error("too many failures at once; --on-failure was not run for some", "failures", n) })
@@ -93,14 +92,13 @@ func (a *Alarm) Context(ctx context.Context) context.Context {
 // Watch reports the problems of a program from now on, instead of those of an earlier program. The first
 // call also begins to watch the cluster. Calls must not overlap with each other, or with Close.
 func (a *Alarm) Watch(program alarm.Program) {
-	cluster, ok := a.cluster.(alarm.Cluster)
-	if a.cfg.isEmpty() || !ok {
+	if a.cfg.isEmpty() || a.cluster == nil {
 		return
 	}
 	if a.stopCluster == nil {
 		ctx, cancel := context.WithCancel(a.ctx)
 		a.stopCluster = cancel
-		a.clusterWatch.Go(func() { alarm.WatchCluster(ctx, cluster, a.receivers()) })
+		a.clusterWatch.Go(func() { alarm.WatchCluster(ctx, a.cluster, a.receivers()) })
 	}
 	if slices.Equal(program.IDs, a.watched) {
 		return
@@ -111,7 +109,7 @@ func (a *Alarm) Watch(program alarm.Program) {
 		return
 	}
 
-	watcher := alarm.NewWatcher(cluster, program, a.receivers())
+	watcher := alarm.NewWatcher(a.cluster, program, a.receivers())
 	a.watcher.Store(watcher)
 	a.startWatching(watcher.Run)
 }
@@ -139,9 +137,6 @@ func (a *Alarm) receivers() alarm.Receivers {
 	to := alarm.Receivers{Send: a.send, Done: a.ctx.Done()}
 	if a.cfg.Notify != nil {
 		to.Notify = a.notify
-	}
-	if a.hint != nil {
-		to.Hint = a.hint.NewPart()
 	}
 	return to
 }

@@ -154,7 +154,6 @@ func (n *cronNode) serve(ctx context.Context) error {
 		Name:    name,
 		MaxRuns: n.cfg.MaxRuns,
 		Logger:  n.log,
-		Hint:    n.node.hint.NewPart(),
 		Options: slices.Concat(n.cfg.Placement, checks.Options()),
 		OnChange: func(singletons []*highlander.Singleton, jobs []*cron.Scheduler) {
 			own := []prometheus.Collector{metrics.Of(singletons...), metrics.OfJobs(cluster, jobs...)}

@@ -21,7 +21,6 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/internal/connect/httpserver"
-	"highlander/internal/hooks"
 )
 
 // Config is the part of a command line that every node has.
@@ -80,7 +79,6 @@ type Node struct {
 	cfg     Config
 	signals *signalHandler
 	joined  highlander.Cluster // nil before Join
-	hint    *hooks.SharedHint  // nil before Join
 	pages   *httpPages         // nil without a listener
 
 	hasJoined chan struct{} // closed when Join has succeeded
@@ -144,7 +142,7 @@ func (n *Node) Join(ctx context.Context) (highlander.Cluster, guard.Options, err
 	if err != nil {
 		return nil, guarded, fmt.Errorf("%s: %w", n.cfg.Cluster.Source(), err)
 	}
-	n.joined, n.hint = joined, hooks.ShareHint(joined)
+	n.joined = joined
 	close(n.hasJoined)
 	return joined, guarded, nil
 }

@@ -231,9 +231,7 @@ func (r *runner) serve(ctx, aborting context.Context) error {
 		return err
 	}
 	defer checks.Close()
-	if err := r.startTrial(cluster, service, checks); err != nil {
-		return err
-	}
+	r.startTrial(cluster, service, checks)
 	r.health = checks.Health()
 
 	alarms := r.node.NewAlarm(aborting)
@@ -315,7 +313,7 @@ func (r *runner) refusalLimiter(ctx context.Context, cluster highlander.Cluster)
 	return func(status highlander.Status) {
 		isWaiting := status.Known && status.State == highlander.Waiting && r.queued.Load()
 		switch {
-		case !isWaiting || !isUnlisted(ctx, cluster) && hooks.CheckWrite(ctx, cluster) == nil:
+		case !isWaiting || !isUnlisted(ctx, cluster) && hooks.NodeOf(cluster).CheckWrite(ctx) == nil:
 			since = time.Now()
 		case time.Since(since) >= r.answerLimit():
 			r.stop(&cli.ExitError{Code: cli.ExitFailure, Err: fmt.Errorf("--wait %v: the server has not accepted this node's writes within %v", r.cfg.Wait, r.answerLimit())})
@@ -323,15 +321,11 @@ func (r *runner) refusalLimiter(ctx context.Context, cluster highlander.Cluster)
 	}
 }
 
-// isUnlisted reports whether a cluster lists its members, and this node is not among them.
+// isUnlisted reports whether the cluster answers with its members, and this node is not among them.
 func isUnlisted(ctx context.Context, cluster highlander.Cluster) bool {
-	lister, ok := cluster.(highlander.MemberLister)
-	if !ok {
-		return false
-	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	members, err := lister.Members(ctx)
+	members, err := cluster.Members(ctx)
 	return err == nil && !slices.ContainsFunc(members, func(m highlander.Member) bool { return m.Node == cluster.Node() })
 }
 

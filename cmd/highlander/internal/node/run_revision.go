@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"strings"
 
@@ -16,17 +15,13 @@ import (
 
 // startTrial has the command and its checks decide whether this node's revision passes. Without
 // --revision it does nothing.
-func (r *runner) startTrial(joined highlander.Cluster, service *commandService, checks *Checks) error {
+func (r *runner) startTrial(cluster highlander.Cluster, service *commandService, checks *Checks) {
 	if r.cfg.Revision == "" {
-		return nil
-	}
-	cluster, ok := joined.(rollout.Cluster)
-	if !ok {
-		return fmt.Errorf("--revision: the cluster (%T) does not support it", joined)
+		return
 	}
 
 	mark := &tryMark{name: strings.Join([]string{"try", r.clusterURL, nodename.Host(cluster.Node()), r.cfg.ID, r.cfg.Revision}, "\n")}
-	r.trial = rollout.New(hintSharer{cluster, r.node.hint.NewPart()}, r.cfg.ID, r.cfg.Revision, mark, r.log)
+	r.trial = rollout.New(cluster, hooks.NodeOf(cluster).NewHintPart(), r.cfg.ID, r.cfg.Revision, mark, r.log)
 	checks.ReportTo(r.trial)
 	run := service.run
 	service.run = func(ctx context.Context) (exit guard.Exit, err error) {
@@ -37,16 +32,7 @@ func (r *runner) startTrial(joined highlander.Cluster, service *commandService, 
 		return exit, err
 	}
 	r.node.Go(r.trial.Watch)
-	return nil
 }
-
-// hintSharer is a cluster in which a trial sets only its own part of the node's hint.
-type hintSharer struct {
-	rollout.Cluster
-	part hooks.Hinter
-}
-
-func (c hintSharer) SetHint(hint hooks.Hint) { c.part.SetHint(hint) }
 
 // requireTrial returns probes whose /readyz also fails unless this node's revision has passed.
 func (r *runner) requireTrial(probes http.Handler) http.Handler {

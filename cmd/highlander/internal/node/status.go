@@ -64,7 +64,7 @@ func (n *Node) WatchCluster(describe func() string) {
 // this node, the line says that instead.
 func (n *Node) report(ctx context.Context, answers bool, line string) {
 	if answers && n.Systemd.enabled() {
-		if err := hooks.CheckWrite(ctx, n.joined); err != nil {
+		if err := hooks.NodeOf(n.joined).CheckWrite(ctx); err != nil {
 			answers, line = false, err.Error()
 		}
 	}
@@ -74,13 +74,12 @@ func (n *Node) report(ctx context.Context, answers bool, line string) {
 // describePause returns an addition to the status line if an embedded cluster grants no lease, as
 // without its quorum. A server is not asked: its report can take seconds.
 func (n *Node) describePause(ctx context.Context) string {
-	inspector, ok := n.joined.(highlander.Inspector)
-	if !ok || n.cfg.Cluster.Server() != "" || !n.Systemd.enabled() {
+	if n.cfg.Cluster.Server() != "" || !n.Systemd.enabled() {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	report, err := inspector.Inspect(ctx)
+	report, err := n.joined.Inspect(ctx)
 	if err != nil || report.Pause.Cause == "" {
 		return ""
 	}

@@ -11,7 +11,7 @@ import (
 	"highlander/internal/hooks"
 )
 
-var optionalChecks = []check{
+var featureChecks = []check{
 	{"a checkpoint goes to the next holder", passCheckpoint},
 	{"a job has a checkpoint of its own", passJobCheckpoint},
 	{"a message reaches the holder", sendMessage},
@@ -26,22 +26,12 @@ var optionalChecks = []check{
 	{"a failing id counts for who is next", countFailingID},
 }
 
-// need returns value as an optional interface, or skips the check.
-func need[T any](s *script, value any) T {
-	s.t.Helper()
-	optional, ok := value.(T)
-	if !ok {
-		s.t.Skipf("%T does not implement %v", value, fmt.Sprintf("%T", new(T))[1:])
-	}
-	return optional
-}
-
 func passCheckpoint(s *script) {
-	var earlier highlander.Checkpointer
+	var earlier hooks.Checkpointer
 	var saved []byte
 	l := s.acquire(s.nodes[0], "id")
 	for i, data := range [][]byte{bytes.Repeat([]byte{0, 0xff}, highlander.MaxCheckpointLen/2), nil, []byte("last")} {
-		holder := need[highlander.Checkpointer](s, l.Lease)
+		holder := l.Lease
 		s.mustLoad(holder, saved)
 		if earlier != nil {
 			err := earlier.Save(s.ctx, []byte("late"))
@@ -60,10 +50,10 @@ func passCheckpoint(s *script) {
 		s.release(l)
 		l, earlier, saved = next.lease(), holder, data
 	}
-	s.mustLoad(need[highlander.Checkpointer](s, l.Lease), saved)
+	s.mustLoad(l.Lease, saved)
 }
 
-func (s *script) mustLoad(holder highlander.Checkpointer, want []byte) {
+func (s *script) mustLoad(holder hooks.Checkpointer, want []byte) {
 	s.t.Helper()
 	if data, err := holder.Load(s.ctx); err != nil || !bytes.Equal(data, want) {
 		s.t.Fatalf("Load returns %.20q (%d bytes), %v, want the last save: %.20q", data, len(data), err, want)
@@ -72,13 +62,13 @@ func (s *script) mustLoad(holder highlander.Checkpointer, want []byte) {
 
 func sendMessage(s *script) {
 	const message = `größe '"%s\ 🗡`
-	sender := need[highlander.MessageSender](s, s.nodes[1])
+	sender := s.nodes[1]
 	if err := sender.Send(s.ctx, "id", message); !errors.Is(err, highlander.ErrNotHeld) {
 		s.t.Errorf("Send to a free id returns %v, want ErrNotHeld", err)
 	}
 
 	l := s.acquire(s.nodes[0], "id")
-	messages := need[highlander.MessageReceiver](s, l.Lease).Messages()
+	messages := l.Messages()
 	if sender.Send(s.ctx, "id", "bad\nmessage") == nil {
 		s.t.Error("Send accepts a control character")
 	}
@@ -99,7 +89,6 @@ func sendMessage(s *script) {
 }
 
 func listMembers(s *script) {
-	need[highlander.MemberLister](s, s.nodes[0])
 	for i, node := range s.nodes { // a cluster need not list a node that has never competed
 		s.acquire(node, fmt.Sprint("id", i))
 	}
@@ -120,7 +109,7 @@ func (s *script) seeMembers() {
 	slices.Sort(want)
 
 	s.allSee(fmt.Sprintf("the members %q", want), func(viewer highlander.Cluster) error {
-		members, err := need[highlander.MemberLister](s, viewer).Members(s.ctx)
+		members, err := viewer.Members(s.ctx)
 		var got []string
 		for _, member := range members {
 			got = append(got, member.Node)
@@ -134,10 +123,9 @@ func (s *script) seeMembers() {
 
 func inspect(s *script) {
 	a, b := s.nodes[0], s.nodes[1]
-	inspector := need[highlander.Inspector](s, s.nodes[2])
+	inspector := s.nodes[2]
 	first := s.acquire(a, "id")
-	condition := need[highlander.ConditionSetter](s, first.Lease)
-	condition.SetCondition(highlander.Condition{Failures: 2})
+	first.SetCondition(highlander.Condition{Failures: 2})
 	s.seeStatus("id", "running on "+a.Node()+", 2 failures")
 	if err := inspector.Forget(s.ctx, "id"); !errors.Is(err, highlander.ErrHeld) {
 		s.t.Errorf("Forget of a held id returns %v, want ErrHeld", err)
@@ -146,13 +134,13 @@ func inspect(s *script) {
 		s.t.Errorf("Forget of an unknown id returns %v, want ErrUnknownID", err)
 	}
 
-	condition.SetCondition(highlander.Condition{Reason: highlander.ReasonFailed, Failures: 3})
+	first.SetCondition(highlander.Condition{Reason: highlander.ReasonFailed, Failures: 3})
 	s.release(first)
 	history := "; " + a.Node() + " failed"
 	s.seeStatus("id", "vacant, 3 failures"+history)
 
 	second := s.acquire(b, "id")
-	need[highlander.ConditionSetter](s, second.Lease).SetCondition(highlander.Condition{Reason: highlander.ReasonFinished})
+	second.SetCondition(highlander.Condition{Reason: highlander.ReasonFinished})
 	s.seeStatus("id", "finished on "+b.Node()+", 0 failures"+history)
 	s.release(second)
 	s.seeStatus("id", "finished, 0 failures; "+b.Node()+" finished"+history)
@@ -161,7 +149,7 @@ func inspect(s *script) {
 	s.seeStatus("id", notListed)
 	for _, want := range []bool{true, false} {
 		l := s.acquire(a, "id") // it checks that the token has grown
-		if lease, ok := l.Lease.(hooks.JobLease); ok && lease.WasForgotten() != want {
+		if l.WasForgotten() != want {
 			s.t.Errorf("WasForgotten is %v; only the first lease after Forget must report it", !want)
 		}
 		s.release(l)
@@ -174,7 +162,7 @@ const notListed = "not listed"
 func (s *script) seeStatus(id, want string) {
 	s.t.Helper()
 	s.allSee(fmt.Sprintf("%q is %s", id, want), func(viewer highlander.Cluster) error {
-		report, err := need[highlander.Inspector](s, viewer).Inspect(s.ctx)
+		report, err := viewer.Inspect(s.ctx)
 		if got := describe(report, id); err == nil && got != want {
 			err = fmt.Errorf("it sees: %s", got)
 		}

@@ -6,40 +6,18 @@ import (
 	"testing"
 
 	"highlander"
-	"highlander/internal/hooks"
 )
 
-// node and claim are a node in memory and its lease, with all their optional interfaces.
-type (
-	node interface {
-		highlander.Cluster
-		highlander.Inspector
-		highlander.MemberLister
-		highlander.MessageSender
-		highlander.Mover
-		highlander.Placer
-		hooks.Hinter
-	}
-	claim interface {
-		highlander.Lease
-		highlander.Checkpointer
-		highlander.ConditionSetter
-		highlander.MessageReceiver
-		hooks.JobLease
-		InheritedFailure() *highlander.Failure
-	}
-)
-
-// alteredNode is a node in memory, with all its optional interfaces, whose Acquire or Members is altered.
+// alteredNode is a node in memory whose Acquire or Members is altered.
 type alteredNode struct {
-	node
+	highlander.Cluster
 	options func(*highlander.AcquireOptions)
-	lease   func(claim) highlander.Lease
+	lease   func(highlander.Lease) highlander.Lease
 	list    func([]highlander.Member) []highlander.Member
 }
 
 func (n alteredNode) Members(ctx context.Context) ([]highlander.Member, error) {
-	members, err := n.node.Members(ctx)
+	members, err := n.Cluster.Members(ctx)
 	if n.list != nil {
 		members = n.list(members)
 	}
@@ -59,11 +37,11 @@ func (n alteredNode) Acquire(ctx context.Context, id string, opts highlander.Acq
 	if n.options != nil {
 		n.options(&opts)
 	}
-	l, err := n.node.Acquire(ctx, id, opts)
+	l, err := n.Cluster.Acquire(ctx, id, opts)
 	if err != nil || n.lease == nil {
 		return l, err
 	}
-	return n.lease(l.(claim)), nil
+	return n.lease(l), nil
 }
 
 func alter(altered alteredNode) func(Fixture) Fixture {
@@ -71,7 +49,7 @@ func alter(altered alteredNode) func(Fixture) Fixture {
 		open := f.Node
 		f.Node = func(t *testing.T, name string) highlander.Cluster {
 			n := altered
-			n.node = open(t, name).(node)
+			n.Cluster = open(t, name)
 			return &n
 		}
 		return f
@@ -79,17 +57,17 @@ func alter(altered alteredNode) func(Fixture) Fixture {
 }
 
 type (
-	savesLate        struct{ claim }
-	sharesCheckpoint struct{ claim }
-	ignoresCondition struct{ claim }
-	getsNoMessages   struct{ claim }
+	savesLate        struct{ highlander.Lease }
+	sharesCheckpoint struct{ highlander.Lease }
+	ignoresCondition struct{ highlander.Lease }
+	getsNoMessages   struct{ highlander.Lease }
 )
 
 func (l savesLate) Save(ctx context.Context, data []byte) error {
 	if l.Err() != nil {
 		return nil
 	}
-	return l.claim.Save(ctx, data)
+	return l.Lease.Save(ctx, data)
 }
 
 func (l sharesCheckpoint) SaveForJob(ctx context.Context, data []byte) error {
@@ -100,7 +78,7 @@ func (ignoresCondition) SetCondition(highlander.Condition) {}
 
 func (getsNoMessages) Messages() <-chan string { return nil }
 
-type ignoresPin struct{ claim }
+type ignoresPin struct{ highlander.Lease }
 
 func (ignoresPin) Pin() bool { return true }
 
