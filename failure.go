@@ -40,8 +40,7 @@ type Failure struct {
 	// has been healthy for twice LongestRun; that wait is at least ten seconds and at most ten
 	// minutes.
 	//
-	// LongestRun is zero if InRow is zero, if the failure is a failed run of a job, or if it
-	// happened on a node that runs Highlander 0.3.
+	// LongestRun is zero if InRow is zero, or if the failure is a failed run of a job.
 	LongestRun time.Duration `json:"longest_run_ns,omitempty"`
 
 	// Stuck reports that the child is still running on Node but cannot do its work, for example
@@ -151,7 +150,7 @@ func (s *failureSeries) isCrashLoop() bool { return s.inRow() >= hooks.CrashLoop
 // recoveryTime returns how long the child has to be healthy for the series to end.
 func (s *failureSeries) recoveryTime() time.Duration {
 	longest := valueOf(s.last).LongestRun
-	if longest == 0 && s.inRow() > 0 { // of release 0.3, whose series end after this time
+	if longest == 0 && s.inRow() > 0 { // stored by release 0.3, whose series ended after this time
 		return time.Minute
 	}
 	return hooks.RecoveryTime(longest)
@@ -318,7 +317,7 @@ func (s *failureSeries) mostBelow() (most int) {
 
 // count adds a failure of the child to the series.
 func (s *failureSeries) count(e failureEvent) {
-	e.LongestRun = max(s.healthy.Truncate(time.Millisecond), time.Millisecond) // zero would mean release 0.3
+	e.LongestRun = max(s.healthy.Truncate(time.Millisecond), time.Millisecond) // never zero: see recoveryTime
 
 	// The run before the first failure may have been sound for weeks. It only stands in until there
 	// is a run between two failures.

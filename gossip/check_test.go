@@ -30,7 +30,7 @@ func TestAcceptedConnectionDoesNotSustainTheQuorum(t *testing.T) {
 	receive(t, lease.Done(), "the end of the lease")
 }
 
-// Nodes of release 0.5 or earlier answer no ping.
+// A check can succeed where every ping is lost.
 func TestChecksSustainTheQuorumWithoutPings(t *testing.T) {
 	suite.NeedCI(t)
 	t.Parallel()

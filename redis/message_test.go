@@ -37,7 +37,7 @@ func TestOnlyWhatAWriterHasPublishedIsBelieved(t *testing.T) {
 		"id/b\n1.1 false",
 		"id/b\n1.1 false\n.signature\n",
 		"id/b\n1.1 false\n.signature\nda39a3ee5e6b4b0d3255bfef95601890afd80709",
-		"id/a\n" + stored.Revision + " true", // as a release up to 0.7 would send it
+		"id/a\n" + stored.Revision + " true", // unsigned, but true
 	} {
 		must(t, other.Publish(t.Context(), "highlander", fmt.Sprintf("\n%d\n%s", last+1+int64(i), records)).Err())
 	}
@@ -53,7 +53,7 @@ func TestSignedMessageCostsNoRead(t *testing.T) {
 	closeLater(t, reader)
 	closeLater(t, writer)
 	must(t, writer.Swap(t.Context(), store.Record{Key: "id/a", Value: "1"}))
-	server.do(t, "HDEL", "highlander", ".secret") // as if a release up to 0.7 had written the hash
+	server.do(t, "HDEL", "highlander", ".secret") // as in a hash that release 0.7 has stored
 	server.do(t, "HINCRBY", "highlander", ".size", -1)
 	w := storetest.Watch(t, reader)
 
@@ -67,7 +67,7 @@ func TestSignedMessageCostsNoRead(t *testing.T) {
 	}
 }
 
-// With a round trip for each message of a release up to 0.7, a distant node would see its own renewals too late.
+// With a round trip for each unsigned message, a distant node would see its own renewals too late.
 func TestBacklogOfUnsignedMessagesIsCheckedTogetherAndReportedInOrder(t *testing.T) {
 	t.Parallel()
 	server := startServer(t)

@@ -40,7 +40,7 @@ type aim struct {
 
 	restarts bool // processes end in each of the ways of aimedRun.endProcess, and may restart on the other side
 	freezes  bool
-	mixed    bool // the nodes of one machine do not step back, as with release 0.8
+	mixed    bool // the nodes of one machine do not step back, as with another quorum
 	lossy    bool // one machine loses half of its pings, so it steps back without losing its quorum
 	skewed   bool // the clocks differ, so the cluster time jumps, and a new node may be the oldest
 	proxied  bool // see world.proxy; single links break too, and no stream goes around them
@@ -105,7 +105,7 @@ func newAimedRun(p aim, seed uint64) *aimedRun {
 	}
 
 	odd := a.hosts[seed%uint64(len(a.hosts))]
-	odd.isOlder = p.mixed
+	odd.isUnlike = p.mixed
 	if p.lossy {
 		a.losesPacket = func(from, to *host) bool { return (from == odd || to == odd) && !a.isOver() && a.IntN(2) == 0 }
 	}

@@ -28,12 +28,12 @@ type netsplit struct {
 	lapsedAt time.Duration // of the first lease that has lapsed; zero if none has
 }
 
-// newNetsplit starts count nodes. older lists the hosts on which to set host.isOlder.
-func newNetsplit(t *testing.T, count, quorum int, seed uint64, older ...int) *netsplit {
+// newNetsplit starts count nodes. unlike lists the hosts on which to set host.isUnlike.
+func newNetsplit(t *testing.T, count, quorum int, seed uint64, unlike ...int) *netsplit {
 	s := &netsplit{scenario: newScenario(t, count+1), stopsIn: stopWithin}
 	s.setSeed(seed)
-	for _, i := range older {
-		s.hosts[i].isOlder = true
+	for _, i := range unlike {
+		s.hosts[i].isUnlike = true
 	}
 	s.quorum, s.onLapse = quorum, s.stopChild
 	_, s.nodes = settledCluster(s.scenario, count)

@@ -2,7 +2,7 @@ package coordinator
 
 import "testing"
 
-// A node of release 0.5 passes an end on without its token.
+// A state folder of release 0.5 has ends without tokens.
 func TestEndKeepsItsTokenWhicheverCopyArrivesFirst(t *testing.T) {
 	whole := Record{ID: "id", Ends: []End{{Node: "a", Won: 1, Time: 2, Token: 7}}}
 	relayed := Record{ID: "id", Ends: []End{{Node: "a", Won: 1, Time: 2}}}

@@ -119,9 +119,9 @@ func TestNewSideIsSoleOnlyAfterATimeOut(t *testing.T) {
 func TestHelloFromAnUnknownGroupMeansThatThereWasARival(t *testing.T) {
 	s := newNetsplit(t, 3, 2, 1)
 	coordinator, follower := s.nodes[0].node, s.nodes[1].node.members.self.Peer
-	for _, group := range []string{"", s.nodes[0].name, s.nodes[2].name, "a coordinator of release 0.7"} {
+	for _, group := range []string{"", s.nodes[0].name, s.nodes[2].name, "a coordinator with another quorum"} {
 		coordinator.Receive(coordinator.Accept(), Message{Hello: &Hello{From: follower, Group: group}, Clock: coordinator.Clock()})
-		if want := group != "a coordinator of release 0.7"; coordinator.outsiders.isSole() != want {
+		if want := group != "a coordinator with another quorum"; coordinator.outsiders.isSole() != want {
 			t.Errorf("after a Hello from the group %q, isSole is %t", group, !want)
 		}
 	}
@@ -415,7 +415,7 @@ func TestVacancyIsDatedAtTheLastTimeAtWhichTheLeaseWasValid(t *testing.T) {
 			return grantedAt
 		},
 		"a frozen coordinator reads the last heartbeat": func(s *netsplit, coordinator, holder *process) time.Duration {
-			s.hosts[3].isOlder = true // the coordinator cannot step back beside that node
+			s.hosts[3].isUnlike = true // the coordinator cannot step back beside that node
 			s.node(coordinator)
 			s.pass(sec)
 			coordinator.frozen = true
@@ -438,7 +438,7 @@ func TestVacancyIsDatedAtTheLastTimeAtWhichTheLeaseWasValid(t *testing.T) {
 	}
 }
 
-func TestLapsedLeaseOfAnOlderReleaseDoesNotDateTheVacancy(t *testing.T) {
+func TestLapsedLeaseWithoutHeldUntilDoesNotDateTheVacancy(t *testing.T) {
 	m := newMembers(Peer{Name: "self"}, 0)
 	for reason, want := range map[highlander.Reason]time.Duration{highlander.ReasonStopped: 5 * sec, highlander.ReasonNoQuorum: longAgo} {
 		h := newHistory(newTable())

@@ -62,12 +62,12 @@ func TestPreferredHolderGetsItsIDBackAfterAShortCut(t *testing.T) {
 	}
 }
 
-func TestAllGoByAgeWhileAnOlderReleaseIsPresent(t *testing.T) {
+func TestAllGoByAgeWhileAnotherQuorumIsPresent(t *testing.T) {
 	s := newNetsplit(t, 3, 2, 1)
 	holder := s.wantAll(2)
 	s.cutAndHeal([]int{0})
 
-	s.hosts[3].isOlder = true
+	s.hosts[3].isUnlike = true
 	older := s.node(s.nodes[1])
 	s.pass(10 * sec)
 	s.allFollow(s.nodes[0])
@@ -162,12 +162,12 @@ func (s *netsplit) blockStreamsOf(p *process) {
 	s.loseStream(p)
 }
 
-// A node of an older release may follow another coordinator, which grants ids without waiting until it is the
+// A node with another quorum may follow another coordinator, which grants ids without waiting until it is the
 // sole coordinator.
 func TestLateFollowerIsSkippedOnlyIfAllNodesAreAlike(t *testing.T) {
 	for _, isMixed := range []bool{false, true} {
 		s := newNetsplit(t, 4, 3, 1)
-		s.hosts[4].isOlder = isMixed
+		s.hosts[4].isUnlike = isMixed
 		s.node(s.nodes[0])
 		s.pass(5 * sec)
 		s.blockStreamsOf(s.nodes[3])

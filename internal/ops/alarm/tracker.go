@@ -228,7 +228,7 @@ func (t *tracker) alertOnFailures(now time.Time, ids []highlander.IDStatus) (mes
 }
 
 // timeOfFailedRun returns the time of f if f is a failed run, and otherwise zero. The time of another failure,
-// such as the error that an ineligible node of 0.7 records, does not show which runs are new: the job's next
+// such as a failed eligibility check that release 0.7 has stored, does not show which runs are new: the job's next
 // holder can record an interrupted run afterwards, with an earlier time.
 func timeOfFailedRun(f *highlander.Failure) time.Time {
 	if f == nil || f.Tick.IsZero() {

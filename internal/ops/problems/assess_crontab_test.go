@@ -33,13 +33,13 @@ func TestCopiesOfACrontab(t *testing.T) {
 	}{
 		"alike":           {members: members{on("a#1", old), on("b#1", old)}},
 		"another crontab": {members: members{on("a#1", jobset.Copy{Name: "mail", Jobs: 1}), on("b#1", old), on("c#1", unnamed)}},
-		"earlier release": {members: members{{Node: "a#1"}, on("b#1", old)}},
+		"without a hint": {members: members{{Node: "a#1"}, on("b#1", old)}},
 		"unknown hint":    {members: members{{Node: "a#1", Hint: "jobs=0&%"}, on("b#1", old)}},
 		"silent node":     {members: members{on("b#1", old), silent}},
 		"one host edited": {members: members{on("a#1", old), on("b#1", edited), on("c#1", old)}, want: []string{
 			"shop: copies differ, active copy bb (1 job) on b; copy aa (2 jobs) on a, c",
 		}},
-		"holder of an earlier release": {members: members{on("a#1", old), {Node: "b#1"}, on("c#1", edited)}, want: []string{
+		"holder without a hint": {members: members{on("a#1", old), {Node: "b#1"}, on("c#1", edited)}, want: []string{
 			"shop: copies differ, copy aa (2 jobs) on a; copy bb (1 job) on c",
 		}},
 		"bad standby": {members: members{on("b#1", old), on("c#1", bad(old))}, want: []string{

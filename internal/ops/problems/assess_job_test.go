@@ -31,7 +31,7 @@ func TestRunWithoutAFailureShowsItsLastLines(t *testing.T) {
 		RunSlow:   run + successes(2),
 		RunFailed: `"results":[{"t":@-10,"a":1,"o":"interrupted","e":"stopped by an operator"}]`,
 	} {
-		for tick, want := range map[string]string{"@-10": "waiting", "@-20": ""} { // release 0.4 keeps old output
+		for tick, want := range map[string]string{"@-10": "waiting", "@-20": ""} { // release 0.4 has stored old output
 			id := job(state + `,"output":{"t":` + tick + `,"a":1,"text":"waiting"}`)
 			if p := problemOf(id, night); p.Kind != kind || p.Output != want {
 				t.Errorf("%q has the output %q, want %q with %q", p.Kind, p.Output, kind, want)

@@ -14,7 +14,7 @@ import (
 	"highlander/internal/test/suite"
 )
 
-// These stories are faults of release 0.2, each where two features meet.
+// In each of these stories, two features meet.
 
 var (
 	allKinds = []Kind{Notifying, Polling, InMemory}

@@ -278,7 +278,7 @@ func TestEmptySaveClearsACheckpointForNodesThatMissedIt(t *testing.T) {
 	})
 }
 
-// Release 0.2 restores its own copy if the writer or the number of a record goes down.
+// Earlier holders must still find a higher token in the restored record.
 func TestRestoreKeepsTheWriterAndTheNumber(t *testing.T) {
 	inEachSlot(t, func(t *testing.T, slot hooks.Slot, key string) {
 		s, a, _ := begin(t)

@@ -79,7 +79,6 @@ func TestTestimonyCountsOnlyBeforeALeaseCanEnd(t *testing.T) {
 	}
 }
 
-// A node of release 0.9 gives no testimony.
 func TestLongOutageNeedsNoTestimony(t *testing.T) {
 	const otherTTL = 30 * time.Second
 	for length, want := range map[time.Duration]bool{19 * time.Second: false, 20 * time.Second: true} {

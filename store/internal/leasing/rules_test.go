@@ -443,7 +443,7 @@ func TestTokensGrowThoughNobodyKnowsTheLastOne(t *testing.T) {
 
 func TestTokensStayAboveTheFloor(t *testing.T) {
 	const floor = 1798164316042503
-	s, a, b := begin(t) // a knows no floor, as a node of the first release
+	s, a, b := begin(t) // a knows no floor
 	b.tokenFloor = floor
 	a.childReturns()
 	s.advance(soon)

@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	// MaxYes is how long a yes holds at most. Nodes of all releases rely on it for rule 3, so it
+	// MaxYes is how long a yes holds at most. Nodes of the last release rely on it for rule 3, so it
 	// must not grow.
 	MaxYes = time.Second
 
