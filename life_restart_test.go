@@ -14,7 +14,6 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/highlandertest"
-	"highlander/internal/crontab/jobstatus"
 )
 
 var errBoom = errors.New("boom")
@@ -320,7 +319,7 @@ func TestNilPointerAsTheErrorOfAJobIsAFailedRun(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			node := highlandertest.New().Node("a")
 			_, _ = serveFor(t, cron.Wrap(node, cron.Job{ID: "x", Schedule: "@hourly", Run: fail}), 90*time.Minute)
-			if status, err := jobstatus.Decode(idStatus(t, node).Checkpoint); err != nil || status.Counts.Failed != 1 {
+			if status, err := cron.DecodeStatus(idStatus(t, node).Checkpoint); err != nil || status.Counts.Failed != 1 {
 				t.Errorf("%s: %+v, %v; want one failed run", name, status.Counts, err)
 			}
 		})

@@ -13,7 +13,6 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/highlandertest"
-	"highlander/internal/crontab/jobstatus"
 	"highlander/internal/test/suite"
 	"highlander/store/storetest"
 )
@@ -77,7 +76,7 @@ func TestJobMayRemoveItself(t *testing.T) {
 
 		report, err := node.Inspect(t.Context())
 		suite.Must(t, err)
-		status, err := jobstatus.Decode(report.IDs[0].Checkpoint)
+		status, err := cron.DecodeStatus(report.IDs[0].Checkpoint)
 		suite.Must(t, err)
 		if run, _ := status.LastRun(); run.Outcome != cron.Succeeded {
 			t.Errorf("the run is recorded as %+v", run)

@@ -64,7 +64,7 @@ const storedState = `{"cron":1,"schedule":"@hourly","zone":"UTC","digest":"00000
 	`"results":[{"t":1798772400000,"o":"failed","n":"a#1","l":5,"d":1500,"a":2,"e":"boom","rss":42},{"t":1798765200000,"c":2,"o":"missed"}]}`
 
 func TestStoredStateIsReadAndUnknownDataKept(t *testing.T) {
-	status, err := decodeStatus([]byte(storedState))
+	status, err := DecodeStatus([]byte(storedState))
 	must(t, err)
 	tick := at("2027-01-01T03:00:00Z")
 	want := Result{
@@ -107,12 +107,12 @@ func TestOnlyAStateWithoutUnknownFieldsIsDecodedInOnePass(t *testing.T) {
 
 func TestOtherCheckpointsAreNoJobs(t *testing.T) {
 	for _, data := range []string{"", "12345", `{"cursor":7}`, `{"cron":"@daily"}`, "\xff"} {
-		if _, err := decodeStatus([]byte(data)); !errors.Is(err, ErrNotJob) {
+		if _, err := DecodeStatus([]byte(data)); !errors.Is(err, ErrNotJob) {
 			t.Errorf("%q: error %v", data, err)
 		}
 	}
 	for _, data := range []string{`{"cron":2}`, `{"cron":1}`, `{"cron":1,"last":7}`} {
-		if _, err := decodeStatus([]byte(data)); err == nil || errors.Is(err, ErrNotJob) {
+		if _, err := DecodeStatus([]byte(data)); err == nil || errors.Is(err, ErrNotJob) {
 			t.Errorf("%q: error %v", data, err)
 		}
 	}
@@ -167,7 +167,7 @@ func TestAllOverlappingRunsFit(t *testing.T) {
 
 	data, err := m.encode()
 	must(t, err)
-	status, err := decodeStatus(data)
+	status, err := DecodeStatus(data)
 	must(t, err)
 	if len(status.Earlier) != maxOverlap-1 {
 		t.Errorf("%d earlier runs are stored", len(status.Earlier))

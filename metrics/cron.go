@@ -10,7 +10,6 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/crontab/jobstatus"
 	"highlander/internal/ops/problems"
 )
 
@@ -82,7 +81,7 @@ func (j *jobStatuses) refresh(wanted map[string]bool) map[string]jobStatus {
 		if !wanted[id.ID] {
 			continue
 		}
-		if status, err := jobstatus.Decode(id.Checkpoint); err == nil {
+		if status, err := cron.DecodeStatus(id.Checkpoint); err == nil {
 			j.last[id.ID] = jobStatus{id: id, status: status}
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/cli/target"
+	"highlander/cron"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/crontab/jobstatus"
 )
 
 // This file has the subcommands that send the cluster a request about an id.
@@ -92,7 +92,7 @@ continue to increase. A job returns without its failure, but keeps its pause.`,
 func lastingPauses(report highlander.Report, id string) string {
 	var lines strings.Builder
 	for _, status := range report.IDs {
-		job, _ := jobstatus.Decode(status.Checkpoint) // an id that is not a job yields the zero value
+		job, _ := cron.DecodeStatus(status.Checkpoint) // an id that is not a job yields the zero value
 		isPaused := job.Paused && !job.PausedByCrontab || cronline.IsPaused(status.Checkpoint)
 		if isPaused && (status.ID == id || job.Crontab == id) {
 			fmt.Fprintf(&lines, "%s is paused, and will still be paused if it returns\n", cli.OneLine(status.ID))

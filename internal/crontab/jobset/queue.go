@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/cron"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/crontab/jobstatus"
 )
 
 // Two rules decide which run of a crontab starts next on this node. A run is late if it is overdue
@@ -189,7 +189,7 @@ func (g *group) announceRunsElsewhere(report highlander.Report) {
 			continue
 		}
 
-		status, _ := jobstatus.Decode(id.Checkpoint) // after an error, status is zero and has no runs
+		status, _ := cron.DecodeStatus(id.Checkpoint) // after an error, status is zero and has no runs
 		var runs []cronline.AnnouncedRun
 		for _, run := range runsInProgress(id, status) {
 			// Only a run on the node that still holds the job's lease is draining. Any other run

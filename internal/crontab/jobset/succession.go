@@ -9,7 +9,6 @@ import (
 	"highlander/cron"
 	"highlander/internal/base/safeerr"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/crontab/jobstatus"
 	"highlander/internal/hooks"
 )
 
@@ -52,7 +51,7 @@ func removedJobs(report highlander.Report, name string, kept []Job, before joine
 		if isKept[id.ID] || !strings.HasPrefix(id.ID, JobID(name, "")) {
 			continue
 		}
-		if status, err := jobstatus.Decode(id.Checkpoint); err == nil && status.Crontab == name {
+		if status, err := cron.DecodeStatus(id.Checkpoint); err == nil && status.Crontab == name {
 			removed = append(removed, removedJob{
 				IDStatus:          id,
 				status:            status,

@@ -12,7 +12,6 @@ import (
 	"highlander/cron"
 	"highlander/internal/base/safeerr"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/crontab/jobstatus"
 	"highlander/internal/hooks"
 	"highlander/internal/ops/problems"
 )
@@ -148,7 +147,7 @@ func ofRecovery(a *alert, last highlander.IDStatus, all []highlander.IDStatus) M
 func (a *alert) ending(last highlander.IDStatus, all []highlander.IDStatus) string {
 	isNamed := func(id highlander.IDStatus) bool { return id.ID == a.ID }
 	isAcknowledged := func(id highlander.IDStatus) bool {
-		job, _ := jobstatus.Decode(id.Checkpoint)
+		job, _ := cron.DecodeStatus(id.Checkpoint)
 		if run, _ := job.LastRun(); a.Kind == problems.RunFailed && run.Acknowledged {
 			return true // a job that was retired has no AcknowledgedAt
 		}

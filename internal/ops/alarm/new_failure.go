@@ -7,7 +7,6 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/crontab/jobstatus"
 	"highlander/internal/ops/problems"
 )
 
@@ -27,7 +26,7 @@ func (a *alert) covers(f highlander.Failure, checkpoint []byte) bool {
 		return f.Stuck || f.Time.Unix() <= a.Since || f.Since.Unix() == a.Since
 	}
 
-	job, _ := jobstatus.Decode(checkpoint)
+	job, _ := cron.DecodeStatus(checkpoint)
 	i := slices.IndexFunc(job.Results, func(r cron.Result) bool { return r.Tick.Equal(f.Tick) && r.Outcome.IsFailure() })
 	if i < 0 { // the job has not saved the run yet
 		return true
@@ -44,7 +43,7 @@ func (n *notification) unreportedFailure(id highlander.IDStatus) (at time.Time) 
 		return time.Time{}
 	}
 	reportedUntil := cmp.Or(n.LastRunEnd, time.Unix(n.Sent+1, 0).UnixMilli())
-	job, _ := jobstatus.Decode(id.Checkpoint)
+	job, _ := cron.DecodeStatus(id.Checkpoint)
 	failures := slices.DeleteFunc(job.Results, func(r cron.Result) bool { return !r.Outcome.IsFailure() || r.Tick.After(id.Failure.Tick) })
 	for i, run := range failures { // the newest first
 		isReported, isOwn := endOf(run).UnixMilli() <= reportedUntil, run.Outcome != cron.Interrupted
@@ -64,7 +63,7 @@ func (n *notification) unreportedFailure(id highlander.IDStatus) (at time.Time) 
 // once a message that was built from the latest cluster report has been sent.
 func (t *tracker) lastRunEnd(n *notification) (end int64) {
 	for _, k := range n.Keys {
-		job, _ := jobstatus.Decode(t.statusByKey[k].Checkpoint)
+		job, _ := cron.DecodeStatus(t.statusByKey[k].Checkpoint)
 		for _, run := range slices.DeleteFunc(job.Results, func(r cron.Result) bool { return !r.Outcome.IsFailure() }) {
 			end = max(end, endOf(run).UnixMilli())
 		}

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/cron"
 	"highlander/internal/connect/servererr"
 	"highlander/internal/crontab/jobset"
-	"highlander/internal/crontab/jobstatus"
 	"highlander/internal/hooks"
 )
 
@@ -141,6 +141,6 @@ func isLoss(end highlander.LeaseEnd) bool {
 
 // isScheduled reports whether an id is a job or a crontab, as opposed to a child that runs all the time.
 func isScheduled(id highlander.IDStatus) bool {
-	_, err := jobstatus.Decode(id.Checkpoint)
+	_, err := cron.DecodeStatus(id.Checkpoint)
 	return err == nil || jobset.IsCrontab(id.Checkpoint)
 }

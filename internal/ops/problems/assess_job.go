@@ -10,7 +10,6 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/crontab/jobstatus"
 )
 
 const (
@@ -30,7 +29,7 @@ const (
 
 // jobProblem returns the most urgent problem of an id that has a holder, if it is a scheduled job.
 func jobProblem(id highlander.IDStatus, now time.Time) (_ Problem, isJob bool) {
-	job, err := jobstatus.Decode(id.Checkpoint)
+	job, err := cron.DecodeStatus(id.Checkpoint)
 	switch {
 	case errors.Is(err, cron.ErrNotJob):
 		return Problem{}, false
@@ -120,7 +119,7 @@ func runLeftBehind(id, name highlander.IDStatus, now time.Time) Problem {
 		return Problem{}
 	}
 
-	job, err := jobstatus.Decode(id.Checkpoint)
+	job, err := cron.DecodeStatus(id.Checkpoint)
 	run, isGoing := oldestActiveRun(job)
 	if err != nil || !isGoing || job.Next.IsZero() || now.Sub(job.Next) <= hangsAfter || isWithinTimeout(run, now) {
 		return Problem{}

@@ -2,8 +2,8 @@ package problems
 
 import (
 	"highlander"
+	"highlander/cron"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/crontab/jobstatus"
 	"slices"
 )
 
@@ -37,6 +37,6 @@ func (a Assessment) addCrontabPauses(all []Problem, crontabs map[string]highland
 
 // isPausedWithCrontab reports whether a job is paused only because its whole crontab is paused.
 func isPausedWithCrontab(id highlander.IDStatus, crontabs map[string]highlander.IDStatus) bool {
-	job, err := jobstatus.Decode(id.Checkpoint)
+	job, err := cron.DecodeStatus(id.Checkpoint)
 	return err == nil && job.PausedByCrontab && cronline.IsPaused(crontabs[job.Crontab].Checkpoint)
 }

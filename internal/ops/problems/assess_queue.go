@@ -9,7 +9,6 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/crontab/jobstatus"
 )
 
 // maxQueueTime is how long a run may wait for other runs of its crontab before that is a warning.
@@ -60,7 +59,7 @@ type blockingRun struct {
 
 func blockingRunsIn(ids []highlander.IDStatus) (blockers blockingRuns) {
 	for _, id := range ids {
-		job, _ := jobstatus.Decode(id.Checkpoint) // an id that is not a job yields a status without runs
+		job, _ := cron.DecodeStatus(id.Checkpoint) // an id that is not a job yields a status without runs
 		run, isActive := oldestActiveRun(job)
 		if !isActive || id.Holder.Node == "" {
 			continue
@@ -78,7 +77,7 @@ func isAboutQueue(p Problem, id highlander.IDStatus) bool {
 	if p.Kind != TickMissed {
 		return p.Kind == LongQueued
 	}
-	job, _ := jobstatus.Decode(id.Checkpoint) // cannot fail, because p was derived from this checkpoint
+	job, _ := cron.DecodeStatus(id.Checkpoint) // cannot fail, because p was derived from this checkpoint
 	return job.Queued
 }
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/crontab/jobstatus"
+	"highlander/cron"
 )
 
 const (
@@ -220,7 +220,7 @@ func NewsOf(ids []highlander.IDStatus) []Item {
 	var changes, ofJobs []Change
 	for _, id := range ids {
 		changes = append(changes, Changes(id, nil)...)
-		if job, err := jobstatus.Decode(id.Checkpoint); err == nil {
+		if job, err := cron.DecodeStatus(id.Checkpoint); err == nil {
 			ofJobs = append(ofJobs, JobChanges(id.ID, job, id.Failure)...)
 		}
 	}

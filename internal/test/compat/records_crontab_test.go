@@ -17,7 +17,6 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/internal/crontab/jobset"
-	"highlander/internal/crontab/jobstatus"
 	"highlander/internal/test/suite"
 	"highlander/store"
 	"highlander/store/storetest"
@@ -160,7 +159,7 @@ func testNamedCrontabIsContinued(t *testing.T, file, writer string) {
 			"failing": {Failed: 4, Missed: 1},
 			"paused":  {Succeeded: 2},
 		} {
-			status, err := jobstatus.Decode(ids[id].Checkpoint)
+			status, err := cron.DecodeStatus(ids[id].Checkpoint)
 			must(t, err)
 			if status.Counts != want {
 				t.Errorf("%s has the counts %+v, want %+v", id, status.Counts, want)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/crontab/jobstatus"
+	"highlander/cron"
 	"highlander/internal/ops/runwait"
 )
 
@@ -163,7 +163,7 @@ func describeStatus(s highlander.IDStatus) string {
 	for _, end := range s.History {
 		text += fmt.Sprintf("; %s %s at %s", shortName(end.Node), end.Reason, clock(end.Time.Sub(epoch)))
 	}
-	if job, err := jobstatus.Decode(s.Checkpoint); err == nil {
+	if job, err := cron.DecodeStatus(s.Checkpoint); err == nil {
 		text += "; " + describe(job.Counts)
 	}
 	return text

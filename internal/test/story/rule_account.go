@@ -3,7 +3,7 @@ package story
 import (
 	"slices"
 
-	"highlander/internal/crontab/jobstatus"
+	"highlander/cron"
 )
 
 // forgetTime is how long a removed id may stay listed: see Supervisor.Remove.
@@ -57,7 +57,7 @@ func (c accountRule) checkJobReturnsWithoutFailure(period Span) {
 		since := Span{c.Snapshots[i].At, s.At}
 		wasRetired := c.Snapshots[i].Err == nil && c.Snapshots[i].Status(accountJob.ID).ID == "" && c.isUneventful(since)
 		hasRun := slices.ContainsFunc(c.runs[accountJob.ID], func(r *Run) bool { return r.overlaps(since) })
-		job, _ := jobstatus.Decode(s.Status(accountJob.ID).Checkpoint)
+		job, _ := cron.DecodeStatus(s.Status(accountJob.ID).Checkpoint)
 		if period.contains(s.At) && wasRetired && !hasRun && job.IsFailing() {
 			c.failf(accountJob.ID, s.At, "it has returned with its failure")
 		}

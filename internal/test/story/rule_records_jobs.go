@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"highlander/cron"
-	"highlander/internal/crontab/jobstatus"
 )
 
 // truth is what the journal knows of a tick that has started.
@@ -16,7 +15,7 @@ type truth struct {
 // checkResults compares the status of a job with its runs.
 func (c recordsRule) checkResults(job Job, s Snapshot) {
 	truths := c.truthsAt(job, s.At)
-	status, err := jobstatus.Decode(s.Status(job.ID).Checkpoint)
+	status, err := cron.DecodeStatus(s.Status(job.ID).Checkpoint)
 	if err != nil {
 		if len(truths) > 0 {
 			c.failf(job.ID, s.At, "it has run, but has no status: %v", err)

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"highlander/cron"
-	"highlander/internal/crontab/jobstatus"
 	"highlander/internal/ops/problems"
 )
 
@@ -18,7 +17,7 @@ func (c statusRule) checkJobStatus(job Job, s status) {
 	r := last(runs)
 	hasEnded := r.To < s.at-noticeTime
 	wasPaused := c.wasAsked(Pause, job.ID, Span{0, s.at})
-	saved, _ := jobstatus.Decode(s.Checkpoint)
+	saved, _ := cron.DecodeStatus(s.Checkpoint)
 	mayBeCleared := wasPaused && saved.Paused || c.wasAsked(Reset, job.ID, Span{r.To, s.at})
 	nextTick := job.tickAfter(min(r.To, s.at))
 	unacknowledged := max(nextTick, job.tickAfter(c.lastResetBefore(job.ID, s.at))) // a reset acknowledges missed ticks too
@@ -96,7 +95,7 @@ func (c statusRule) checkCrontabStatus(s status) {
 		return
 	}
 
-	job, _ := jobstatus.Decode(s.Checkpoint) // the name is no job
+	job, _ := cron.DecodeStatus(s.Checkpoint) // the name is no job
 	run, _ := job.LastRun()
 	isCutShort := s.problem.Kind == problems.RunFailed && (run.Outcome == cron.Interrupted || run.Error == errNoMount.Error())
 	isSlow := s.problem.Kind == problems.RunHangs && epoch.Add(s.at).Sub(job.Running.Tick) > time.Duration(hangsAfterTicks-1)*job.Next.Sub(job.Last)

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/cron"
 	"highlander/internal/crontab/jobset"
-	"highlander/internal/crontab/jobstatus"
 	"highlander/internal/ops/problems"
 )
 
@@ -70,7 +70,7 @@ func (job scheduled) isSettled(from time.Duration) bool {
 // The cluster remembers only the last results, so older ticks are left out.
 func (c statusRule) checkLostTickShown(job scheduled) {
 	const recentTicks = 3
-	saved, _ := jobstatus.Decode(job.Checkpoint)
+	saved, _ := cron.DecodeStatus(job.Checkpoint)
 	recordTime := handOverTime
 	if job.Rerun && saved.Running != nil { // a new holder first waits for a report on that run
 		recordTime += reportWait

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"highlander/cron"
-	"highlander/internal/crontab/jobstatus"
 	"highlander/internal/test/suite"
 )
 
@@ -169,7 +168,7 @@ var powerFailsAfterPause = Story{
 
 func TestPauseOutlastsAPowerFailureOfAllHosts(t *testing.T) {
 	playOn(t, onlyEmbedded, powerFailsAfterPause, func(t *testing.T, j *Journal) {
-		status, err := jobstatus.Decode(last(j.Snapshots).Status("job").Checkpoint)
+		status, err := cron.DecodeStatus(last(j.Snapshots).Status("job").Checkpoint)
 		if runs := j.RunsOf("job"); err != nil || !status.Paused || len(runs) != 1 {
 			t.Errorf("the job has run %d times, and has the status %+v, %v; want one run and a pause", len(runs), status, err)
 		}

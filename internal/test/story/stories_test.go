@@ -10,7 +10,6 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/crontab/jobstatus"
 	"highlander/internal/test/suite"
 )
 
@@ -73,7 +72,7 @@ func expectHosts(t *testing.T, j *Journal, id, want string) {
 
 func expectCounts(t *testing.T, j *Journal, id string, want cron.Counts) {
 	t.Helper()
-	status, err := jobstatus.Decode(last(j.Snapshots).Status(id).Checkpoint)
+	status, err := cron.DecodeStatus(last(j.Snapshots).Status(id).Checkpoint)
 	if err != nil || status.Counts != want {
 		t.Errorf("%s has %s, %v; want %s", id, describe(status.Counts), err, describe(want))
 	}

@@ -15,7 +15,6 @@ import (
 	"highlander/cmd/highlander/internal/cli/target"
 	"highlander/cron"
 	"highlander/internal/base/nodename"
-	"highlander/internal/crontab/jobstatus"
 	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
 )
@@ -138,7 +137,7 @@ func (d *deployment) awaitJobs(host string, n int, what string, condition func(c
 	d.await(host, what, func(ids []highlander.IDStatus) bool {
 		jobs = nil
 		for _, id := range ids {
-			if job, err := jobstatus.Decode(id.Checkpoint); err == nil && condition(job) {
+			if job, err := cron.DecodeStatus(id.Checkpoint); err == nil && condition(job) {
 				jobs = append(jobs, job)
 			}
 		}

@@ -14,7 +14,6 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cron"
-	"highlander/internal/crontab/jobstatus"
 	"highlander/internal/test/suite"
 )
 
@@ -50,7 +49,7 @@ func TestCrontabForgetsNothingWhenItsOnlyNodeIsKilled(t *testing.T) {
 			}
 			var err error
 			status = ids[i]
-			job, err = jobstatus.Decode(status.Checkpoint)
+			job, err = cron.DecodeStatus(status.Checkpoint)
 			return err == nil && condition(job)
 		})
 		return status, job

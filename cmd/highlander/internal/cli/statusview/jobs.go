@@ -14,7 +14,6 @@ import (
 	"highlander/cron"
 	"highlander/internal/crontab/cronline"
 	"highlander/internal/crontab/jobset"
-	"highlander/internal/crontab/jobstatus"
 	"highlander/internal/ops/problems"
 )
 
@@ -49,7 +48,7 @@ func NewJobList(report highlander.Report, ids []string, now time.Time) JobList {
 	assessment := problems.Assess(report, now)
 	list.CrontabProblems = assessment.CrontabProblems(ids)
 	for _, id := range report.IDs {
-		status, err := jobstatus.Decode(id.Checkpoint)
+		status, err := cron.DecodeStatus(id.Checkpoint)
 		isWanted := len(ids) == 0 || slices.Contains(ids, id.ID) || slices.Contains(ids, status.Crontab)
 		if errors.Is(err, cron.ErrNotJob) || !isWanted {
 			continue
@@ -72,7 +71,7 @@ func NewJobList(report highlander.Report, ids []string, now time.Time) JobList {
 // IsJobOrCrontab reports whether an id is a job or the name of a crontab.
 func IsJobOrCrontab(report highlander.Report, id string) bool {
 	checkpoint := checkpointOf(report, id)
-	_, err := jobstatus.Decode(checkpoint)
+	_, err := cron.DecodeStatus(checkpoint)
 	hasCopy := func(m highlander.Member) bool { // a crontab that has always been empty has no checkpoint
 		c, _ := jobset.CopyOn(m)
 		return id != "" && c.Name == id

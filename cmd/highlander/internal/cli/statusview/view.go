@@ -14,7 +14,6 @@ import (
 	"highlander/cron"
 	"highlander/internal/crontab/cronline"
 	"highlander/internal/crontab/jobset"
-	"highlander/internal/crontab/jobstatus"
 	"highlander/internal/ops/problems"
 	"highlander/internal/ops/rollout"
 )
@@ -156,7 +155,7 @@ func newID(status highlander.IDStatus, problem problems.Problem) ID {
 	id := ID{IDStatus: status, Problem: problem.Kind, Severity: cmp.Or(problem.Severity, problems.OK), problem: problem}
 	id.origin = cronline.OriginOf(status.Checkpoint)
 	id.Source = id.origin.Source
-	_, err := jobstatus.Decode(status.Checkpoint)
+	_, err := cron.DecodeStatus(status.Checkpoint)
 	id.isJob = !errors.Is(err, cron.ErrNotJob)
 	if status.Holder.Node != "" {
 		id.Holder = Holder{Holder: status.Holder, TokenString: strconv.FormatUint(status.Holder.Token, 10)}
