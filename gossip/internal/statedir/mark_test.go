@@ -34,20 +34,20 @@ func TestMarkOfRelease05IsRead(t *testing.T) {
 	}
 }
 
-// After a rollback, release 0.5 has to find the mark.
-func TestMarkIsWrittenAsInRelease05(t *testing.T) {
+// After a rollback, the last release has to find the mark.
+func TestMarkKeepsItsFieldNames(t *testing.T) {
 	path := t.TempDir()
 	d, _ := open(t, path)
 	write(t, d, coordinator.Write{Node: &markedNode})
 
-	if got, want := readAsRelease05(t, filepath.Join(path, nodeName)), readAsRelease05(t, markedNodeFile); !reflect.DeepEqual(got, want) {
-		t.Errorf("release 0.5 reads\n%+v\nwant\n%+v", got, want)
+	if got, want := readMarkFields(t, filepath.Join(path, nodeName)), readMarkFields(t, markedNodeFile); !reflect.DeepEqual(got, want) {
+		t.Errorf("the file has\n%+v\nwant\n%+v", got, want)
 	}
 }
 
-// nodeFileOf05 has the fields that release 0.5 reads from a node's file, except the folder's random IDs
+// markFields has the fields that the last release reads from a node's file, except the folder's random IDs
 // and the checksum.
-type nodeFileOf05 struct {
+type markFields struct {
 	Format  int
 	Content struct {
 		Cluster string
@@ -59,7 +59,7 @@ type nodeFileOf05 struct {
 	}
 }
 
-func readAsRelease05(t *testing.T, path string) (file nodeFileOf05) {
+func readMarkFields(t *testing.T, path string) (file markFields) {
 	t.Helper()
 	data, err := os.ReadFile(path)
 	suite.Must(t, err)

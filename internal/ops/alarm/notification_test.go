@@ -415,6 +415,6 @@ func TestRecordWithNotificationsKeepsItsFormat(t *testing.T) {
 	p.expect(time.Minute)
 	p.expect(time.Minute, "sync: recovered")
 	if checkpoint, _ := p.encode(); string(checkpoint) != "[]" {
-		t.Errorf("release 0.4 cannot read %s", checkpoint)
+		t.Errorf("the record is %s, want an empty one", checkpoint)
 	}
 }

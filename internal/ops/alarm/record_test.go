@@ -37,24 +37,24 @@ func TestCompressedRecordOfRelease05IsContinued(t *testing.T) {
 	p.expect(time.Minute, "job007: recovered")
 }
 
-// After a rollback, release 0.5 has to find the notifications.
-func TestCompressedRecordIsWrittenAsInRelease05(t *testing.T) {
+// After a rollback, the last release has to find the notifications.
+func TestCompressedRecordKeepsItsFieldNames(t *testing.T) {
 	p, stored := loadCompressedRecord(t)
 	written, _ := p.encode()
-	if got, want := readAsRelease05(t, written), readAsRelease05(t, stored); !reflect.DeepEqual(got, want) {
-		t.Errorf("release 0.5 reads\n%+v\nwant\n%+v", got, want)
+	if got, want := readRecordFields(t, written), readRecordFields(t, stored); !reflect.DeepEqual(got, want) {
+		t.Errorf("the record has\n%+v\nwant\n%+v", got, want)
 	}
 }
 
-// recordOf05 has the fields that release 0.5 reads from a record.
-type recordOf05 struct {
+// recordFields has the fields that the last release reads from a record.
+type recordFields struct {
 	Incidents, Notices []struct {
 		ID, Kind, Keys                        string
 		Since, Count, Sent, RecoveryNotBefore int64
 	}
 }
 
-func readAsRelease05(t *testing.T, compressed []byte) (r recordOf05) {
+func readRecordFields(t *testing.T, compressed []byte) (r recordFields) {
 	t.Helper()
 	reader, err := gzip.NewReader(bytes.NewReader(compressed))
 	suite.Must(t, err)

@@ -39,7 +39,7 @@ func TestWarningsOfRelease06AreContinued(t *testing.T) {
 		t.Run(test.file, func(t *testing.T) {
 			stored, err := os.ReadFile("testdata/" + test.file)
 			suite.Must(t, err)
-			want := readWarningsAsRelease06(t, stored)
+			want := readWarningFields(t, stored)
 
 			p := newPager(t, test.ids...)
 			if got := p.program.leaseID(); got != test.leaseID {
@@ -51,8 +51,8 @@ func TestWarningsOfRelease06AreContinued(t *testing.T) {
 			p.expect(time.Hour) // the warning is not repeated
 
 			written, _ := p.encode()
-			if got := readWarningsAsRelease06(t, written); !reflect.DeepEqual(got, want) {
-				t.Errorf("after a rollback, release 0.6 reads %+v, want %+v", got, want)
+			if got := readWarningFields(t, written); !reflect.DeepEqual(got, want) {
+				t.Errorf("the rewritten record has %+v, want %+v", got, want)
 			}
 
 			test.mend(p)
@@ -63,15 +63,15 @@ func TestWarningsOfRelease06AreContinued(t *testing.T) {
 	}
 }
 
-// warningOf06 has the fields that release 0.6 stores for a warning.
-type warningOf06 struct {
+// warningFields has the stored fields of a warning, which the last release reads after a rollback.
+type warningFields struct {
 	ID, Kind, Keys, Group string
 	Since, Count, Sent    int64
 }
 
-func readWarningsAsRelease06(t *testing.T, checkpoint []byte) []warningOf06 {
+func readWarningFields(t *testing.T, checkpoint []byte) []warningFields {
 	t.Helper()
-	var r struct{ Warnings []warningOf06 }
+	var r struct{ Warnings []warningFields }
 	suite.Must(t, json.Unmarshal(checkpoint, &r))
 	return r.Warnings
 }
