@@ -391,7 +391,7 @@ func (l *Lab) record(left []string) Record {
 	r := Record{
 		TTL: l.cfg.TTL, Shutdown: l.cfg.Shutdown, RidesOut: l.cfg.RideOut > 0, HasQuorum: l.cfg.Quorum > 0,
 		HolderRedials: l.cfg.Server.HolderRedials, AllRedial: l.cfg.Server.AllRedial,
-		IsMixed: l.cfg.OlderBinary != "", IsBusy: l.cfg.IsBusy, Begin: l.begin, End: now(),
+		IsBusy: l.cfg.IsBusy, Begin: l.begin, End: now(),
 		Ledger: slices.Clone(l.ledger), Logins: l.logins(), Stalls: slices.Clone(l.stalls), Left: left,
 	}
 	for _, i := range l.instances {

@@ -92,9 +92,6 @@ func (l *Lab) logins() (logins []Login) {
 // overloads checks each time in which the server was slow, full or frozen while nothing else was broken,
 // and the calm after it.
 func (c *checker) overloads() {
-	if c.IsMixed {
-		return // releases up to 0.7 close a slow connection
-	}
 	for i, calm := range c.Calms {
 		burst := c.burstBefore(i)
 		if len(burst) != 1 || !burst[0].Kind.delaysServer() || c.followsFault(burst[0]) {

@@ -20,7 +20,6 @@ type Record struct {
 
 	RidesOut  bool // the nodes ride out outages of the server
 	HasQuorum bool // the nodes of the embedded cluster have a quorum above half
-	IsMixed   bool // some nodes ran an older release
 	IsBusy    bool // any one process may have stalled for half a second, which Stalls does not show
 
 	HolderRedials bool // see ServerConfig.HolderRedials

@@ -177,7 +177,6 @@ func TestCheckAcceptsWhatIsRight(t *testing.T) {
 		{"a hand-over, on a server", server, handOver},
 		{"an outage stops a child, and the next one starts soon", server, handOver + "fault 2-6 outage s1"},
 		{"a dead node costs a TTL after an outage", server, lateHandOver + "fault 2-6 outage s1\nfault 3-6 kill n1"},
-		{"an older release gives up on a full server", Record{TTL: longLease.TTL, IsMixed: true}, handOver + "fault 2-6 full s1"},
 		{"a busy machine makes a short lease time out", busyServer, handOver + fiveLogins + "fault 21-25 full s1\nlogin 23 n3"},
 		{"the holder redials a frozen server", redialing, handOver + strings.Repeat("login 22 n2\n", 9) + "fault 21-25 hang s1\ncalm 25-30"},
 		{"a full server is thawed late", longLease, handOver + strings.Repeat("login 22 n3\n", 6) + "fault 21-28 full s1\ncalm 28-30"},

@@ -22,7 +22,7 @@ var (
 	faultsFlag = flag.Int("faults", 0, "how many faults the tests whose names end in Faults have in each mode")
 	labsFlag   = flag.Int("labs", 0, "how many labs, side by side, share these faults; each has a seed of its own")
 	seedFlag   = flag.Uint64("seed", suite.FirstSeed(), "seed of the first lab")
-	olderFlag  = flag.String("older", "", "path of an older highlander `program`, which the nodes run at every other start")
+	olderFlag  = flag.String("older", "", "path of the last release's `program`, which the nodes run at every other start")
 
 	programFlag = flag.String("program", "", "path of a highlander `program` to test instead of this checkout")
 )
@@ -46,9 +46,6 @@ func TestFaults(t *testing.T) {
 	// Three of the five nodes that want the id rest.
 	t.Run("crowd", func(t *testing.T) {
 		t.Parallel()
-		if *olderFlag != "" {
-			t.Skip("no node rests beside an older release")
-		}
 		runLabs(t, Config{Nodes: 5, Idle: 10, TTL: crowdTTL(), Server: PostgreSQL(postgres(t))}, allKinds(), faultsPerLab, 1)
 	})
 }
