@@ -8,9 +8,9 @@ import (
 )
 
 // testOneURL follows the guide of the embedded cluster with two workers and a crontab on three hosts.
-// Host c joins with the given release, and is upgraded on the way. The test leaves only the key behind,
+// Host c joins with the last release, and is upgraded on the way. The test leaves only the key behind,
 // and removes the package from c.
-func testOneURL(t *testing.T, a, b host, release string) {
+func testOneURL(t *testing.T, a, b host) {
 	units := []string{"highlander@indexer", "highlander@sender", "highlander-cron@reports"}
 	allUnits := strings.Join(units, " ")
 	url := strings.TrimSpace(manual.Block(t, "clusters/embedded.md", "HIGHLANDER_CLUSTER="))
@@ -24,7 +24,7 @@ func testOneURL(t *testing.T, a, b host, release string) {
 	}
 
 	c.control("reboot", c.name)
-	c.run("dpkg --install /shared/released-" + release + ".deb")
+	c.run("dpkg --install /shared/released.deb")
 	c.write("/usr/local/bin/worker", worker)
 	a.run(manual.Block(t, "clusters/embedded.md", "head -c 32 /dev/urandom | base64 | install"))
 	a.run("cp /etc/highlander/cluster.key /shared")
