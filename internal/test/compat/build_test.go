@@ -131,7 +131,7 @@ func output(dir, program string, args ...string) (string, error) {
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		return "", fmt.Errorf("%s: %w\n%s", cmd, err, stderr.String())
+		return "", fmt.Errorf("%s: %w\n%s%s", cmd, err, out, stderr.String())
 	}
 	return strings.TrimSpace(string(out)), nil
 }

@@ -7,15 +7,15 @@ import (
 	"testing"
 )
 
-func TestCheckpointCarriesOver(t *testing.T) {
-	// In hexadecimal: the 2 KiB that 0.2 allows, and not valid UTF-8.
-	largest := strings.Repeat("00fffe0a225c7b80", 256)
+// largestCheckpoint has 2 KiB that are not valid UTF-8, in hexadecimal.
+var largestCheckpoint = strings.Repeat("00fffe0a225c7b80", 256)
 
-	forEachMigration(t, v02, func(t *testing.T, m *migration) {
-		first := m.from.startProgram(t, m.fromURL, "checkpoint", largest)
+func TestCheckpointCarriesOver(t *testing.T) {
+	forEachMigration(t, func(t *testing.T, m *migration) {
+		first := m.from.startProgram(t, m.fromURL, "checkpoint", largestCheckpoint)
 		checkLoadsAndSaves(t, first, "")
 		second := m.replaceWithProgram(first, "checkpoint", "01")
-		checkLoadsAndSaves(t, second, largest)
+		checkLoadsAndSaves(t, second, largestCheckpoint)
 		third := m.back().replaceWithProgram(second, "checkpoint", "02")
 		checkLoadsAndSaves(t, third, "01")
 	})

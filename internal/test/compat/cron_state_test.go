@@ -14,7 +14,7 @@ import (
 )
 
 func TestJobStateCarriesOver(t *testing.T) {
-	forEachMigration(t, v02, func(t *testing.T, m *migration) {
+	forEachMigration(t, func(t *testing.T, m *migration) {
 		first := m.from.startProgram(t, m.fromURL, "job")
 		before := m.from.awaitJob(t, m.fromURL, "a failed and a successful run", func(j listedJob) bool {
 			return j.Counts.Failed > 0 && j.Counts.Succeeded > 0
@@ -33,14 +33,8 @@ func TestJobStateCarriesOver(t *testing.T) {
 		isStill := func(j listedJob) bool { return j.Paused && j.Running == nil }
 		after := m.to.awaitJob(t, m.toURL, "the last run ends", isStill)
 		other := m.from.awaitJob(t, m.toURL, "the other release reads the state", isStill)
-		if !m.from.atLeast(v04) || !m.to.atLeast(v04) {
-			other.PausedAt = after.PausedAt // only one of them lists it
-		}
-		if other.LastSuccess.IsZero() && after.LastSuccess.IsZero() {
-			t.Error("the current release lists no last success")
-		}
-		if !m.from.atLeast(v05) || !m.to.atLeast(v05) {
-			other.LastSuccess = after.LastSuccess // only one of them lists it
+		if after.LastSuccess.IsZero() {
+			t.Errorf("%s lists no last success", m.to.name)
 		}
 		if !reflect.DeepEqual(other, after) {
 			t.Errorf("%s lists\n%+v\nbut %s lists\n%+v", m.from.name, other, m.to.name, after)
@@ -88,7 +82,7 @@ func checkResultsAreKept(t *testing.T, before, after listedJob) {
 }
 
 func TestRunOfAKilledNodeIsRecorded(t *testing.T) {
-	forEachMigration(t, v02, func(t *testing.T, m *migration) {
+	forEachMigration(t, func(t *testing.T, m *migration) {
 		start := func(r *release, url string) *process {
 			return r.start(t, "cron", "--id", jobID, "--cluster", url, "--schedule", leapDay,
 				"--timeout", "1h", "--drain", "1ms", "--", "sleep", "1000")
@@ -97,11 +91,9 @@ func TestRunOfAKilledNodeIsRecorded(t *testing.T) {
 		m.from.awaitJob(t, m.fromURL, "the job has a holder", func(j listedJob) bool { return j.isOn("from") })
 		m.to.request(t, m.fromURL, "trigger")
 		run := m.from.awaitJob(t, m.fromURL, "the run starts", func(j listedJob) bool { return j.Running != nil }).Running
-		if m.from.atLeast(v07) && m.to.atLeast(v07) {
-			m.to.awaitJob(t, m.fromURL, "the other release reads the time-out", func(j listedJob) bool {
-				return j.Running != nil && j.Running.Timeout == time.Hour
-			})
-		}
+		m.to.awaitJob(t, m.fromURL, "the other release reads the time-out", func(j listedJob) bool {
+			return j.Running != nil && j.Running.Timeout == time.Hour
+		})
 
 		m.replace(first, syscall.SIGKILL, func() *process { return start(m.to, m.toURL) })
 		job := m.to.awaitJob(t, m.toURL, "the run is recorded", func(j listedJob) bool { return len(j.Results) > 0 })
@@ -116,7 +108,7 @@ func TestRunOfAKilledNodeIsRecorded(t *testing.T) {
 }
 
 func TestPauseCarriesOver(t *testing.T) {
-	forEachMigration(t, v02, func(t *testing.T, m *migration) {
+	forEachMigration(t, func(t *testing.T, m *migration) {
 		start := func(r *release, url string) *process {
 			return r.start(t, "cron", "--id", jobID, "--cluster", url, "--schedule", "@every 1s", "--", "true")
 		}

@@ -1,12 +1,14 @@
-// Package compat tests that what worked with a published release still works: its Go API, its
-// command line, its stored data, and a cluster that has nodes of that release and of this checkout.
+// Package compat tests that the last release's Go API, examples and command line still work, that
+// its nodes can share a cluster with those of this checkout, and that the stored data of every
+// release still opens.
 //
 // What runs depends on the check:
 //
-//   - The quick check covers stored records and names, in memory.
-//   - CI also compares the API with the latest release, and runs the programs of that
-//     release beside those of this checkout.
-//   - The soak check does both with every release, and runs the tests of the latest on this checkout.
+//   - The quick check covers names, and opens the fixture of each release in memory.
+//   - CI also compares the API with the last release, builds its examples, and runs its programs
+//     beside those of this checkout.
+//   - The soak check also runs those examples, and builds every release to compare the ids of
+//     crontabs and to upgrade each kind of server.
 //
 // A release is built from the git history, and the build is kept in the user's cache directory.
 package compat

@@ -4,9 +4,9 @@ package compat
 
 import "testing"
 
-// Since 0.8, an ineligible node publishes its failed check instead of taking a lease to record the error.
+// An ineligible node publishes its failed check instead of taking a lease to record the error.
 func TestFailedEligibilityCheckIsKnown(t *testing.T) {
-	forEachMigration(t, v08, func(t *testing.T, m *migration) {
+	forEachMigration(t, func(t *testing.T, m *migration) {
 		m.from.startNode(t, m.fromURL, t.TempDir(), "--only-if", "exit 42")
 		m.to.awaitStatusText(t, m.fromURL, "the eligibility check fails on from: ")
 	})

@@ -50,8 +50,7 @@ type failOver struct {
 	keepsChild bool // no child may be stopped
 }
 
-// fixedFailOvers are the cases that run in CI. Release 0.8 fails most of the fail-overs, and release 0.9 fails
-// the stalls.
+// fixedFailOvers are the cases that run in CI.
 var fixedFailOvers = []failOver{
 	{server: "postgres", fault: hangs, route: proxySwitches, move: 5, wake: 9, lateNode: true},
 	{server: "redis", ownClient: true, fault: cannotCommit, route: proxyRefuses, move: 7, wake: 14, lateNode: true},

@@ -15,7 +15,7 @@ var (
 	failOverCount   = flag.Uint64("failovers", 0, "draw this many fail-overs instead of running the fixed ones")
 	stallCount      = flag.Uint64("stalls", 0, "draw this many short stalls instead of running the fixed fail-overs")
 	failOverSeed    = flag.Uint64("failover-seed", suite.FirstSeed(), "the seed of the first drawn fail-over or stall")
-	failOverBase    = flag.String("failover-base", published[len(published)-1].name, "the release to compare with, 0.7 or later")
+	failOverBase    = flag.String("failover-base", latest.name, "the release to compare with")
 	failOverSubject = flag.String("failover-subject", current.name, "the release to test")
 	failOversAtOnce = flag.Int("failovers-at-once", len(fixedFailOvers), "how many fail-overs run side by side")
 	failOverLogs    = flag.Bool("failover-logs", false, "print the logs of the nodes")
@@ -74,10 +74,10 @@ func TestFailOvers(t *testing.T) {
 }
 
 func releaseNamed(t *testing.T, name string) *release {
-	all := slices.Concat(publishedSince(v07), []*release{current})
+	all := []*release{latest, current}
 	i := slices.IndexFunc(all, func(r *release) bool { return r.name == name })
 	if i < 0 {
-		t.Fatalf("the release is %q, want %q, or 0.7 or later", name, current.name)
+		t.Fatalf("the release is %q, want %q or %q", name, latest.name, current.name)
 	}
 	return all[i]
 }

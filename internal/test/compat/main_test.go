@@ -3,6 +3,7 @@
 package compat
 
 import (
+	"log/slog"
 	"os"
 	"testing"
 
@@ -18,6 +19,7 @@ func TestMain(m *testing.M) {
 		return
 	}
 	suite.Parallel(6)
+	slog.SetDefault(suite.Logger())
 
 	var err error
 	if scratch, err = os.MkdirTemp("", "highlander-compat-*"); err != nil {

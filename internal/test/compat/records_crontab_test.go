@@ -46,14 +46,13 @@ func writeCrontab(t *testing.T) (records map[string]string) {
 	return records
 }
 
-func TestNamedCrontabIsWrittenAsInEarlierReleases(t *testing.T) {
+// After a rollback, the last release needs these fields, and recognizes a line by these values.
+func TestNamedCrontabKeepsItsFieldsAndDigests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		written := writeCrontab(t)
-		for _, file := range []string{recordsOf03, recordsOf05} {
-			for key, want := range readCrontabRecords(t, file) {
-				if err := checkRecord(written[key], want); err != nil {
-					t.Errorf("%s: %s: %v", file, key, err)
-				}
+		for key, want := range readCrontabRecords(t, recordsOf05) {
+			if err := checkRecord(written[key], want); err != nil {
+				t.Errorf("%s: %v", key, err)
 			}
 		}
 	})
@@ -75,8 +74,7 @@ func checkRecord(got, want string) error {
 		if err := hasFieldsOf(gotData, wantData); err != nil {
 			return err
 		}
-		withParts := strings.Contains(wantData, `"parts":`) // since 0.5
-		gotData, wantData = identityOf(gotRecord.Data, withParts), identityOf(wantRecord.Data, withParts)
+		gotData, wantData = identityOf(gotRecord.Data), identityOf(wantRecord.Data)
 	}
 	if gotData != wantData {
 		return fmt.Errorf("the checkpoint has %q, want %q", gotData, wantData)
@@ -93,7 +91,7 @@ func hasFieldsOf(got, want string) error {
 }
 
 // identityOf returns the values in a job's state by which a node recognizes the format and the line.
-func identityOf(state []byte, withParts bool) string {
+func identityOf(state []byte) string {
 	var identity struct {
 		Cron                   int
 		Schedule, Zone, Digest string
@@ -101,9 +99,6 @@ func identityOf(state []byte, withParts bool) string {
 	}
 	if err := json.Unmarshal(state, &identity); err != nil {
 		return err.Error()
-	}
-	if !withParts {
-		identity.Origin.Parts = ""
 	}
 	return fmt.Sprintf("%+v", identity)
 }

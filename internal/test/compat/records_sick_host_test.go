@@ -13,8 +13,8 @@ import (
 	"highlander/store/storetest"
 )
 
-// A node of 0.9 compares "steady" with "beat", so both must remain Unix times in milliseconds.
-func TestSteadySessionIsWrittenAsIn09(t *testing.T) {
+// A node of the last release compares "steady" with "beat", so both must remain Unix times in milliseconds.
+func TestSteadySessionKeepsItsUnits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, written, start := storetest.NewServer(), new(writeLog), time.Now()
 		clock := func() time.Duration { return time.Hour + time.Since(start) }

@@ -143,14 +143,14 @@ func TestNamesOfProblemsStay(t *testing.T) {
 	}
 }
 
-// A node publishes this hint while its --notify keeps failing, and the status of any release reads it. With
+// A node publishes this hint while its --notify keeps failing, and the status of the last release reads it. With
 // real processes, that takes three calls in 15 s.
 func TestHintOfFailingNotifyStays(t *testing.T) {
-	const hintOf06 = "notify_fails=true"
-	if problems.NotifyFailsHint != hintOf06 {
-		t.Errorf("the hint %q is now %q", hintOf06, problems.NotifyFailsHint)
+	const hint = "notify_fails=true"
+	if problems.NotifyFailsHint != hint {
+		t.Errorf("the hint %q is now %q", hint, problems.NotifyFailsHint)
 	}
-	report := highlander.Report{Members: []highlander.Member{{Node: "a#1", Hint: hintOf06}}}
+	report := highlander.Report{Members: []highlander.Member{{Node: "a#1", Hint: hint}}}
 	if got := problems.Assess(report, time.Now()).Problems; len(got) != 1 || got[0].Kind != problems.NotifyFails {
 		t.Errorf("the problems are %+v", got)
 	}
@@ -158,11 +158,11 @@ func TestHintOfFailingNotifyStays(t *testing.T) {
 
 // The hint is tested in memory, because a real process publishes it only in a setup that needs a mount.
 func TestHintOfAStaleCrontabStays(t *testing.T) {
-	const hintOf09 = "crontab=&digest=bc462b&jobs=2&stale=true"
-	if got := (jobset.Copy{Jobs: 2, Digest: "bc462b", Stale: true}).Hint(); got != hintOf09 {
-		t.Errorf("the hint %q is now %q", hintOf09, got)
+	const hint = "crontab=&digest=bc462b&jobs=2&stale=true"
+	if got := (jobset.Copy{Jobs: 2, Digest: "bc462b", Stale: true}).Hint(); got != hint {
+		t.Errorf("the hint %q is now %q", hint, got)
 	}
-	report := highlander.Report{Members: []highlander.Member{{Node: "a#1", Hint: hintOf09}}}
+	report := highlander.Report{Members: []highlander.Member{{Node: "a#1", Hint: hint}}}
 	if got := problems.Assess(report, time.Now()).Problems; len(got) != 1 || got[0].Kind != problems.StaleCrontab {
 		t.Errorf("the problems are %+v", got)
 	}

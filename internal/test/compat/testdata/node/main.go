@@ -1,5 +1,5 @@
-// Command node is a program that uses Highlander as a library. The tests build it against each
-// release since 0.2, so it may use only the API of 0.2.
+// Command node is a program that uses Highlander as a library. The tests build it against the last
+// release and this checkout, and it records the fixtures, so it may use only API that all of them have.
 //
 //	node URL ID MODE [ARGUMENT]
 //

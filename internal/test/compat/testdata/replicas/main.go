@@ -1,5 +1,5 @@
 // Command replicas runs the nodes of a fail-over trial, or observes their server. The tests build it against
-// each release since 0.7.
+// the last release and this checkout.
 //
 // It reports on standard output, in lines of the form "event KIND NODE UNIX-MILLISECONDS".
 package main
