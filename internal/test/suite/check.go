@@ -4,7 +4,7 @@
 //
 //   - Without a tag, the quick check runs the tests that need only Go and take a few seconds at most.
 //   - The tag "ci" adds the tests with servers, root or real processes.
-//   - The tag "soak" adds older releases, more and new seeds, and the tests that take minutes.
+//   - The tag "soak" adds the programs of older releases, more and new seeds, and the tests that take minutes.
 //
 // With new seeds, the rules of [Safety] have parts of the soak check to themselves: see [Report].
 package suite
