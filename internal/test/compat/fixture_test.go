@@ -94,21 +94,15 @@ func forEachSnapshot(t *testing.T, first *release, test func(*testing.T, storedC
 	}
 }
 
-// inspectableCluster is what the nodes of a server and of an embedded cluster have in common.
-type inspectableCluster interface {
-	highlander.Cluster
-	highlander.Inspector
-}
-
 // upgrade advances the clock of the bubble to a minute after the snapshot, and opens a node.
-func (c storedCluster) upgrade(t *testing.T) inspectableCluster {
+func (c storedCluster) upgrade(t *testing.T) highlander.Cluster {
 	t.Helper()
 	time.Sleep(time.Until(c.Time.Add(time.Minute)))
 	return c.open(t)
 }
 
 // open opens the only node of a cluster that has a copy of the data.
-func (c storedCluster) open(t *testing.T) inspectableCluster {
+func (c storedCluster) open(t *testing.T) highlander.Cluster {
 	t.Helper()
 	if !c.isFolder {
 		server := storetest.NewServer()

@@ -274,7 +274,7 @@ func (c *firstCheckpoint) Serve(ctx context.Context) error {
 	return nil
 }
 
-func jobStatus(t *testing.T, node inspectableCluster, id string) cron.Status {
+func jobStatus(t *testing.T, node highlander.Cluster, id string) cron.Status {
 	t.Helper()
 	status, err := cron.NewClient(node).Status(t.Context(), id)
 	must(t, err)
@@ -309,7 +309,7 @@ func serveLines(t *testing.T, node highlander.Cluster, name string, lines ...job
 }
 
 // trigger runs a job that takes no time.
-func trigger(t *testing.T, node inspectableCluster, id string) {
+func trigger(t *testing.T, node highlander.Cluster, id string) {
 	t.Helper()
 	must(t, cron.NewClient(node).Trigger(t.Context(), id))
 	time.Sleep(10 * time.Second)
@@ -317,7 +317,7 @@ func trigger(t *testing.T, node inspectableCluster, id string) {
 
 func crontabLine(id, schedule, command string) jobset.Job {
 	job := cron.Job{ID: id, Schedule: schedule, Zone: time.UTC, Run: func(context.Context) error { return nil }}
-	return jobset.Job{Job: job, Command: command}
+	return jobset.Job{Job: job, Text: command}
 }
 
 func failingJob(id string) cron.Job {
