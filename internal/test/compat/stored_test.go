@@ -26,7 +26,9 @@ import (
 // Tokens also follow the clock. In a new bubble it shows the year 2000, so only the stored data can raise the token.
 func TestStoredTokenIsExceeded(t *testing.T) {
 	forEachSnapshot(t, v01, func(t *testing.T, c storedCluster) {
-		lease, err := c.open(t).Acquire(t.Context(), "worker", highlander.AcquireOptions{})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		lease, err := c.open(t).Acquire(ctx, "worker", highlander.AcquireOptions{})
 		must(t, err)
 		if lease.Token() <= c.Token {
 			t.Errorf("token %d follows %d", lease.Token(), c.Token)
