@@ -11,7 +11,7 @@ import (
 
 var (
 	errNotPEM     = errors.New("it has a NUL byte; want PEM text in UTF-8, or in UTF-16 with a byte order mark")
-	errDamagedPEM = errors.New("a PEM block is damaged; want complete blocks with their original line breaks and no indentation")
+	errDamagedPEM = errors.New("a PEM block is damaged; want complete blocks with their original line breaks, each BEGIN and END on a line of its own, and no indentation")
 
 	commentedBlock = regexp.MustCompile(`(?m)^[ \t]*#.*-----BEGIN `)
 )
