@@ -102,7 +102,7 @@ func TestCheckpointAndHistorySurviveARollingRestart(t *testing.T) {
 		}
 		l.SetCondition(highlander.Condition{Reason: highlander.ReasonMoved})
 		_ = l.Release(ctx)
-		if err := checkpoint.Save(ctx, nil); !errors.Is(err, highlander.ErrLeaseLost) {
+		if err := l.Save(ctx, nil); !errors.Is(err, highlander.ErrLeaseLost) {
 			t.Errorf("Save after Release returns %v", err)
 		}
 		_ = c.Close()
