@@ -143,7 +143,7 @@ func TestDamagedPEMIsRefused(t *testing.T) {
 	lines := strings.SplitAfter(other, "\n")
 	block, _ := pem.Decode([]byte(other))
 	const (
-		damaged = "a PEM block is damaged; want complete blocks with their original line breaks and no indentation"
+		damaged = "a PEM block is damaged; want complete blocks with their original line breaks, each BEGIN and END on a line of its own, and no indentation"
 		notText = "it has a NUL byte; want PEM text in UTF-8, or in UTF-16 with a byte order mark"
 	)
 	for _, test := range []struct{ name, text, want string }{
