@@ -9,9 +9,10 @@
 // Where a server keeps the leases, a tick starts at most once, as long as only one primary accepts
 // writes. A tick that did not run or finish is recorded.
 //
-// In an embedded cluster, each side of a netsplit runs the job by itself. Unless the nodes have
-// state folders, the record of the ticks is lost when all nodes stop, and the job then starts with
-// an empty state, and does not catch up on earlier ticks.
+// The URL of an embedded cluster that other hosts can reach must have a quorum. With quorum=0, each
+// side of a netsplit runs the job by itself. Unless the nodes have state folders, the record of the
+// ticks is lost when all nodes stop, and the job then starts with an empty state, and does not catch
+// up on earlier ticks.
 //
 // The package reads the clock only through package time, so a month of ticks takes a moment with
 // testing/synctest and package highlandertest. See docs/go/jobs.md for the manual, and
@@ -143,12 +144,12 @@ type Scheduler struct {
 }
 
 // Wrap returns a Scheduler that runs job on one node of the cluster c. It passes opts to
-// highlander.Wrap, for the job's singleton. Wrap never fails: if job is not valid, Serve returns
-// the error.
+// highlander.Wrap, for the job's singleton. Wrap never fails: if job is not valid, or the URL of an
+// embedded cluster lacks its quorum, Serve returns the error.
 func Wrap(c highlander.Cluster, job Job, opts ...highlander.Option) *Scheduler {
 	s := &Scheduler{id: job.ID}
 	spec := highlander.ChildSpec{ID: job.ID}
-	if s.plan, s.invalid = newPlan(job); s.invalid == nil {
+	if s.plan, s.invalid = newPlanOn(c, job); s.invalid == nil {
 		s.reportSender = newReportSender(c, job.ID)
 		service := &service{cluster: c, reportSender: s.reportSender}
 		service.latest.Store(s.plan)
@@ -207,6 +208,14 @@ type plan struct {
 	kind     cronline.Kind // the special rules for a schedule such as @reboot or @every
 	text     string        // the schedule as the status and the log show it
 	digest   string        // a hash of text and Zone, to detect a changed schedule
+}
+
+// newPlanOn is newPlan for a job that the cluster may refuse.
+func newPlanOn(c highlander.Cluster, job Job) (*plan, error) {
+	if err := hooks.NodeOf(c).JobRefusal; err != nil {
+		return nil, fmt.Errorf("cron: job %q: %w", job.ID, err)
+	}
+	return newPlan(job)
 }
 
 func newPlan(job Job) (*plan, error) {

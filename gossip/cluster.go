@@ -154,7 +154,7 @@ func open(cfg Config) (opened *Cluster, err error) {
 	}
 	name := nodename.New(cfg.Name)
 	c := &Cluster{cfg: cfg, name: name, log: cfg.Logger.With("node", name), incompatible: incompatiblePeers{label: cfg.Label}}
-	c.nodeLink = hooks.LinkTo(&hooks.Node{Publish: c.publishHint})
+	c.nodeLink = hooks.LinkTo(&hooks.Node{Publish: c.publishHint, JobRefusal: cfg.checkJobs()})
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	streams, endStreams := context.WithCancel(context.Background())
 	c.endStreams = endStreams

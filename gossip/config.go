@@ -93,7 +93,7 @@ type Config struct {
 
 	// Quorum is how many nodes this node must reach, itself included, to run children. Set it to
 	// more than half of the replicas, and to the same value on all nodes. If it is zero, each side
-	// of a netsplit runs the child.
+	// of a netsplit runs the child. For scheduled jobs, a URL must state the quorum: see [ParseURL].
 	//
 	// A node that has reached too few nodes for 4 seconds stops its children with the cause
 	// [highlander.ErrLeaseLost]. The side that has the quorum takes over once those children have
@@ -139,6 +139,8 @@ type Config struct {
 	Port *Port
 
 	local bool // Join is all ports that other nodes may have
+
+	lacksQuorum bool // it is from a URL that other hosts can reach, and that has no quorum parameter
 
 	// Tests change these.
 	peerTimeout time.Duration // coordinator.PeerTimeout

@@ -5,9 +5,13 @@ import (
 	"io"
 
 	"highlander/internal/connect/driver"
+	"highlander/internal/hooks"
 )
 
-func init() { driver.Register(driver.Gossip, urlDriver{}) }
+func init() {
+	driver.Register(driver.Gossip, urlDriver{})
+	hooks.CheckGossipJobs = func(cfg any) error { return cfg.(Config).checkJobs() }
+}
 
 type urlDriver struct{}
 

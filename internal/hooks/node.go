@@ -19,6 +19,9 @@ type Node struct {
 	// MaxStopWithin is the longest AcquireOptions.StopWithin that Acquire accepts, or zero if there is no limit.
 	MaxStopWithin time.Duration
 
+	// JobRefusal says why the node must not run scheduled jobs, or is nil.
+	JobRefusal error
+
 	// AwaitWrite implements [Node.CheckWrite]. It is nil in a cluster without a server.
 	AwaitWrite func(context.Context) error
 
@@ -26,6 +29,9 @@ type Node struct {
 	hintParts []string
 	failed    []FailedCheck // sorted by id; only those that fit into the hint
 }
+
+// CheckGossipJobs returns the [Node.JobRefusal] of a gossip.Config before its node joins. Package gossip sets it.
+var CheckGossipJobs func(cfg any) error
 
 // CheckWrite returns an error until the server has stored a renewal from the node. After that it always
 // returns nil at once, even in an outage.

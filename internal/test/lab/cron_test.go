@@ -133,7 +133,11 @@ func startCronLab(t *testing.T, cfg Config, period time.Duration) *cronLab {
 
 	must(t, l.startServer(within(t)))
 	for _, n := range l.Nodes {
-		n.Args = []string{"cron", "--id", j.id, "--schedule", "@every " + period.String(), "--cluster", l.clusterURL(n),
+		url := l.clusterURL(n)
+		if len(l.Servers) == 0 && cfg.Quorum == 0 {
+			url += "&quorum=0"
+		}
+		n.Args = []string{"cron", "--id", j.id, "--schedule", "@every " + period.String(), "--cluster", url,
 			"--shutdown", cfg.Shutdown.String(), "--", "sh", "-c", cronJob, l.path("runs")}
 		must(t, n.Start(Child{}))
 	}
