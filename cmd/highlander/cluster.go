@@ -19,13 +19,15 @@ const (
 	stateEnv   = "STATE_DIRECTORY" // systemd sets it for a unit with StateDirectory=
 )
 
-const clusterUsage = "the `URL` that all hosts share; see \"highlander help clusters\" (default: $" + clusterEnv + ", or else this machine alone)"
+const clusterUsage = "the `URL` that all hosts share; see \"highlander help clusters\" (default: $" + clusterEnv + "); gossip:// is this machine alone"
 
 func addClusterFlag(cmd *cobra.Command) { cmd.Flags().String("cluster", "", clusterUsage) }
 
-// clusterOf returns the cluster of a command. It refuses an empty URL, which mostly comes
-// from a variable that is not set: without a URL each machine would form a cluster of its own
-// and run the command.
+// urlRemedy ends the errors about a URL that is missing or empty.
+const urlRemedy = "give the URL that all hosts share, such as --cluster 'postgres://USER@HOST/DATABASE', or --cluster gossip:// for this machine alone"
+
+// clusterOf returns the cluster of a command, which is gossip:// if the user has named none. It refuses an
+// empty URL, which mostly comes from a shell variable that is not set.
 func clusterOf(cmd *cobra.Command, log *slog.Logger, opts ...store.Option) (*target.Cluster, error) {
 	flag := cmd.Flags().Lookup("cluster")
 	source, url, given := "--cluster", flag.Value.String(), flag.Changed
@@ -34,28 +36,17 @@ func clusterOf(cmd *cobra.Command, log *slog.Logger, opts ...store.Option) (*tar
 			source = clusterEnv
 		}
 	}
-	if !given {
-		warnOfCutVariable(log)
-	} else if clusterurl.Trim(url) == "" {
-		return nil, cli.UsageErrorf("%s is empty; give a URL such as gossip://IP:PORT, or gossip:// for a cluster of this machine", source)
+	if given && clusterurl.Trim(url) == "" {
+		return nil, fmt.Errorf("%s is empty; %s", source, urlRemedy)
 	}
-	return newCluster(source, url, log, opts...)
-}
-
-// newCluster parses a URL. Its errors are usage errors.
-func newCluster(source, url string, log *slog.Logger, opts ...store.Option) (*target.Cluster, error) {
-	c, err := target.Parse(source, url, log, opts...)
-	if err != nil {
-		return nil, cli.UsageErrorf("%w", err)
-	}
-	return c, nil
+	return target.Parse(source, url, log, opts...)
 }
 
 // withCluster calls use with the cluster that the user has named, until a signal.
 func withCluster(cmd *cobra.Command, use func(context.Context, *target.Cluster) error) error {
 	c, err := clusterOf(cmd, quietLog)
 	if err != nil {
-		return err
+		return cli.UsageErrorf("%w", err)
 	}
 	defer c.Close()
 	return untilSignal(cmd.Context(), func(ctx context.Context) error { return use(ctx, c) })
@@ -77,7 +68,7 @@ schema. This command does not connect to the server.`,
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := clusterOf(cmd, quietLog)
 		if err != nil {
-			return err
+			return cli.UsageErrorf("%w", err)
 		}
 		sql, err := c.Schema()
 		if err != nil {

@@ -4,11 +4,11 @@ package main
 
 import (
 	"fmt"
-	"log/slog"
 	"net"
-	"os"
 	"strings"
 	"testing"
+
+	"highlander/cmd/highlander/internal/cli/target"
 )
 
 func kubeconfigFor(t *testing.T, addr, ca string) string {
@@ -42,7 +42,7 @@ func selectingURLs(t *testing.T) []string {
 
 // acceptedURL returns the URL that the command would use, or its error.
 func acceptedURL(url string) (string, error) {
-	c, err := newCluster("--cluster", url, quietLog)
+	c, err := target.Parse("--cluster", url, quietLog)
 	if err != nil {
 		return "", err
 	}
@@ -63,7 +63,7 @@ func TestSlipsAreRefusedOnEveryScheme(t *testing.T) {
 		}
 		for name, cause := range slips {
 			url := strings.Replace(form, "NAME", name, 1)
-			if _, err := acceptedURL(url); err == nil || !strings.Contains(err.Error(), "exit code 2") || !strings.Contains(err.Error(), cause) {
+			if _, err := acceptedURL(url); err == nil || !strings.Contains(err.Error(), cause) {
 				t.Errorf("%s: %v, want %s", url, err, cause)
 			}
 		}
@@ -98,18 +98,5 @@ func TestURLsMayBeQuotedAndInUpperCase(t *testing.T) {
 		if got, err := acceptedURL("\ufeff\"" + typed + "\"\r\n"); got != clean || err != nil {
 			t.Errorf("%s is read as %q, %v", typed, got, err)
 		}
-	}
-}
-
-func TestVariableThatLooksLikeACutURLIsOnlyAWarning(t *testing.T) {
-	t.Setenv(clusterEnv, "")
-	must(t, os.Unsetenv(clusterEnv))
-	t.Setenv("schema", "jobs")
-	var log strings.Builder
-	if _, err := clusterOf(newRunCommand(), slog.New(slog.NewTextHandler(&log, nil))); err != nil {
-		t.Fatal(err)
-	}
-	if !strings.Contains(log.String(), "level=WARN") || !strings.Contains(log.String(), "variable=schema") {
-		t.Errorf("the log has %q", log.String())
 	}
 }

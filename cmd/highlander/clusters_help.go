@@ -69,8 +69,9 @@ Embedded cluster
 
 The nodes keep the leases themselves, without a server. IP:PORT is the address
 to listen on, for both TCP and UDP. The default port is 7946, and gossip://:PORT
-listens on all interfaces. With gossip:// alone, or if the command is given no
-URL, up to 32 processes on this machine or in this container form a cluster.
+listens on all interfaces. With gossip:// alone, up to 32 processes on this
+machine or in this container form a cluster. A node always needs a URL; the other
+commands, such as "highlander status", use gossip:// if they have none.
 
 Without a quorum, each side of a netsplit runs the child; the smaller side first
 waits for 30s.
@@ -89,7 +90,9 @@ waits for 30s.
                       highlander.
   quorum=N            Run children only while this node reaches N nodes,
                       including itself. Use more than half of all nodes, and
-                      the same value on each. Default: no quorum.
+                      the same value on each. Default: no quorum. A node that
+                      runs jobs, and listens on or advertises an address beyond
+                      loopback, must have this parameter; 0 means no quorum.
   ports=N             Let up to N processes of a host share this URL, at most
                       64. Each takes the first free port from PORT on, so open
                       all N in the firewall. They count as one node for quorum

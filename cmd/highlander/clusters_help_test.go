@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"highlander/cmd/highlander/internal/cli/target"
 	"highlander/internal/connect/driver"
 )
 
@@ -83,7 +84,7 @@ func urlError(scheme, query string) string {
 	if scheme == "gossip" {
 		location = "127.0.0.1:0"
 	}
-	c, err := newCluster("--cluster", scheme+"://"+location+"?"+query, quietLog)
+	c, err := target.Parse("--cluster", scheme+"://"+location+"?"+query, quietLog)
 	if err != nil {
 		return err.Error()
 	}

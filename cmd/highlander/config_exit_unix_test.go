@@ -25,6 +25,9 @@ func TestBadSettingsHaveTheirOwnExitCodeButMissingFilesDoNot(t *testing.T) {
 			serveOn(alone + " --no-such-flag"),
 			"serve --id a --cluster " + alone,
 			"cron --id a --cluster= --schedule @daily true",
+			"serve --id a true",
+			"cron --id a --cluster gossip://:7946?insecure=true --schedule @daily true",
+			"cron --id a --file " + writeFile(t, "crontab", "61 * * * * true\n", 0o600), // a good file would not help
 		},
 		cli.ExitUsage: {
 			"serve --id a --cluster " + alone + " " + missing,

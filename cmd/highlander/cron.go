@@ -32,7 +32,8 @@ func newCronCommand() *cobra.Command {
     --notify 'curl -fsS --data-raw "$HIGHLANDER_MESSAGE" https://ntfy.example'
 
   # A single job needs no file:
-  highlander cron --id report --schedule '30 2 * * *' -- ./report`,
+  highlander cron --id report --schedule '30 2 * * *' \
+    --cluster postgres://app@db/app -- ./report`,
 		Long: `The file is an ordinary crontab; take it away from the cron daemon. Two kinds of
 comment apply to the line below them. One names the job, here shop/backup, and the
 other sets its flags:
@@ -106,6 +107,7 @@ type cronFlags struct {
 
 func addCronFlags(cmd *cobra.Command) *cronFlags {
 	f := &cronFlags{jobFlags: defaultJobFlags()}
+	f.runsJobs = true
 	set := cmd.Flags()
 	set.SetInterspersed(false) // the flags of COMMAND are its own
 
@@ -207,7 +209,7 @@ func (f *cronFlags) parseCommand(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// parseFile reads the crontab for the first time.
+// parseFile reads the crontab for the first time. What is wrong with its content is added to the refusals.
 func (f *cronFlags) parseFile(cmd *cobra.Command) error {
 	if cmd.Flags().Changed("id") {
 		if err := f.checkName(cmd); err != nil {
@@ -225,9 +227,8 @@ func (f *cronFlags) parseFile(cmd *cobra.Command) error {
 		return cli.UsageErrorf("--file: %w", err)
 	}
 	f.content = data
-	if f.jobs, f.warnings, err = f.tab.Parse(data); err != nil {
-		return cli.UsageErrors(cronhost.SplitErrors(err))
-	}
+	f.jobs, f.warnings, err = f.tab.Parse(data)
+	f.refuse(cronhost.SplitErrors(err)...)
 	return nil
 }
 

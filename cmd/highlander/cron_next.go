@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -24,13 +23,15 @@ func newCronNextCommand() *cobra.Command {
 		Short: "Print the next ticks of a schedule, or check a crontab",
 		Long: `Next prints the next ticks of a schedule in RFC 3339, one per line. With --file it
 checks a crontab, and prints the ticks of each job with the job's id. A job that
-runs at each take-over shows @reboot in place of a time.
+runs at each take-over shows @reboot in place of a time. If "highlander cron"
+would refuse the file with the same --id, next prints the same errors, and exits
+with 2.
 
 Next needs no cluster, so you can run it in CI. A user, shell or program that is
 missing on this host causes only a warning. Next also accepts the job flags of
 "highlander cron", such as --retries, because the flags in a crontab's comments
 may depend on them.`,
-		Example: `  highlander cron next --id shop --file /etc/cron.d/shop -n 1
+		Example: `  highlander cron next --id shop --file shop.cron -n 1
   highlander cron next '30 2 * * *' --zone Europe/Berlin`,
 	}
 	flags := &cronFlags{jobFlags: defaultJobFlags(), checkOnly: true}
@@ -57,7 +58,7 @@ may depend on them.`,
 			return err
 		}
 
-		warnOfRepeats(set, slog.New(new(logFlags).newHandler(cmd.ErrOrStderr(), slog.LevelWarn)))
+		flags.refuse(checkRepeats(set)...)
 		flags.printNotes(cmd.ErrOrStderr())
 		for _, job := range flags.jobs {
 			job.ID = jobset.JobID(flags.id, job.ID)
@@ -65,7 +66,7 @@ may depend on them.`,
 				return err
 			}
 		}
-		return nil
+		return cli.UsageErrors(flags.refusals)
 	}
 	return cmd
 }

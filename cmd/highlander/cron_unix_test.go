@@ -30,8 +30,9 @@ func parseCronFlags(t *testing.T, crontab string, args ...string) (*cronFlags, e
 	t.Helper()
 	cmd := new(cobra.Command)
 	flags := addCronFlags(cmd)
-	must(t, cmd.ParseFlags(append(args, "--file", writeFile(t, "crontab", crontab, 0o600))))
-	return flags, flags.parse(cmd, nil)
+	must(t, cmd.ParseFlags(append(args, "--id", "shop", "--file", writeFile(t, "crontab", crontab, 0o600))))
+	must(t, flags.parse(cmd, nil))
+	return flags, cli.UsageErrors(flags.refusals)
 }
 
 func TestCronNextChecksACrontab(t *testing.T) {
@@ -41,14 +42,14 @@ func TestCronNextChecksACrontab(t *testing.T) {
 		{"# id: a\n@daily true", "--id shop", midnight + "shop/a\n", ""},
 		{"# id: warm\n@reboot ./warm-cache", "", "@reboot warm\n", "whenever that node takes it over"},
 		{"# @daily true", "", "", "waits for a reload"},
-		{"0 0 0 * * * 2020 true", "", "", "line 1: the years of the schedule have passed"},
-		{"@daily bundle-9 exec rake sweep", "", midnight + "bundle-9-", `line 1: "bundle-9" is not installed`},
-		{"@daily no-such-user cd /srv && ./clean", "", midnight, `user "no-such-user": this host has no such user`},
-		{"@daily deploy ./clean", "--system", midnight + "deploy-", `user "deploy"`},
-		{"@daily root ./clean", "--system=false", midnight + "root-", `"root" is not installed`},
-		{"SHELL=/absent\n@daily true", "", midnight, "line 2: highlander cron would not start here: its SHELL"},
-		{"CRON_TZ=UTC\n# highlander: --zone 'Asia/Tokyo'\n@daily true", "", "2027-01-02T00:00:00+09:00 true-", ""},
-		{"# highlander: --retry-delay 1m\n@daily true", "--retries 2", midnight, ""},
+		{"0 0 0 * * * 2020 true", "--id shop", "", "line 1: the years of the schedule have passed"},
+		{"@daily bundle-9 exec rake sweep", "--id shop", midnight + "shop/bundle-9-", `line 1: "bundle-9" is not installed`},
+		{"@daily no-such-user cd /srv && ./clean", "--id shop", midnight, `user "no-such-user": this host has no such user`},
+		{"@daily deploy ./clean", "--id shop --system", midnight + "shop/deploy-", `user "deploy"`},
+		{"@daily root ./clean", "--id shop --system=false", midnight + "shop/root-", `"root" is not installed`},
+		{"SHELL=/absent\n@daily true", "--id shop", midnight, "line 2: highlander cron would not start here: its SHELL"},
+		{"CRON_TZ=UTC\n# highlander: --zone 'Asia/Tokyo'\n@daily true", "--id shop", "2027-01-02T00:00:00+09:00 shop/true-", ""},
+		{"# highlander: --retry-delay 1m\n@daily true", "--id shop --retries 2", midnight, ""},
 	} {
 		code, printed, said := cronNext(append(strings.Fields(c.flags), "--file", writeFile(t, "crontab", c.crontab, 0o600))...)
 		if code != 0 || !beginsWith(printed, c.prints) || !strings.Contains(said, c.warning) || c.warning == "" && said != "" {
@@ -84,9 +85,9 @@ func TestEachBadLineOfACrontabIsPrinted(t *testing.T) {
 	}
 	file := writeFile(t, "crontab", text, 0o600)
 
-	for _, args := range [][]string{{"cron"}, {"cron", "next"}} {
+	for _, args := range [][]string{{"cron", "--cluster", alone}, {"cron", "next"}} {
 		var said bytes.Buffer
-		code := execute(append(args, "--file", file), &said, &said)
+		code := execute(append(args, "--id", "shop", "--file", file), &said, &said)
 		lines := slices.Collect(strings.Lines(said.String()))
 		if code != cli.ExitUsage || len(lines) != len(bad) {
 			t.Fatalf("%s exits with %d and says\n%s", args, code, said.String())
@@ -124,7 +125,7 @@ func TestFlagsInACommentApplyToOneJob(t *testing.T) {
 
 func TestHostThatIsNotInUTC(t *testing.T) {
 	t.Setenv("TZ", "Europe/Stockholm")
-	file := func(text string) string { return "--file=" + writeFile(t, "crontab", text, 0o600) }
+	file := func(text string) string { return "--file=" + writeFile(t, "crontab", "# id: a\n"+text, 0o600) }
 	const utc, local = "2027-01-01T07:00:00Z", "2027-01-01T07:00:00+01:00"
 	for _, c := range []struct {
 		args   []string
@@ -133,7 +134,7 @@ func TestHostThatIsNotInUTC(t *testing.T) {
 	}{
 		{[]string{"0 7 * * *"}, utc, true},
 		{[]string{file("0 7 * * * true")}, utc, true},
-		{[]string{file("0 7 * * * true\nCRON_TZ=UTC\n@daily false")}, utc, true},
+		{[]string{file("0 7 * * * true\nCRON_TZ=UTC\n# id: b\n@daily false")}, utc, true},
 		{[]string{"0 7 * * *", "--zone", "UTC"}, utc, false},
 		{[]string{file("0 7 * * * true"), "--zone", "local"}, local, false},
 		{[]string{file("CRON_TZ=UTC\n0 7 * * * true")}, utc, false},
@@ -180,6 +181,7 @@ func TestCronNext(t *testing.T) {
 }
 
 func TestCronRefusesBadInputInOneLine(t *testing.T) {
+	t.Setenv(clusterEnv, alone)
 	crontab := func(text string) string { return writeFile(t, "crontab", text, 0o600) }
 	job := func(args ...string) []string {
 		return append(append([]string{"--id", "a", "--schedule", "@daily"}, args...), "--", "true")
@@ -202,8 +204,8 @@ func TestCronRefusesBadInputInOneLine(t *testing.T) {
 		"/ is not allowed":                   {"--id", "shop/eu", "--file", "x"},
 		"--spread: the jobs of a crontab":    {"--id", "shop", "--file", "x", "--spread"},
 		"with the name of the crontab":       {"--id", "shop", "--file", crontab("# id: " + strings.Repeat("x", 253) + "\n@daily true\n")},
-		`crontab: line 2: minute "61"`:       {"--file", crontab("@every 1s true\n61 * * * * true\n")},
-		"line 2: its SHELL cannot be run":    {"--file", crontab("SHELL=/absent\n@daily true\n")},
+		`crontab: line 2: minute "61"`:       {"--id", "shop", "--file", crontab("@every 1s true\n61 * * * * true\n")},
+		"line 2: its SHELL cannot be run":    {"--id", "shop", "--file", crontab("SHELL=/absent\n@daily true\n")},
 		"--after":                            {"next", "@daily", "--after", "tomorrow"},
 		"in quotes":                          {"next", "30", "2"},
 	} {

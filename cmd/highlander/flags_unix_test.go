@@ -12,6 +12,7 @@ import (
 func TestMistakesInElectAndServiceAreUsageErrors(t *testing.T) {
 	t.Setenv("KUBECONFIG", writeFile(t, "kubeconfig", "", 0o600))
 	t.Setenv("KUBERNETES_SERVICE_HOST", "")
+	t.Setenv(clusterEnv, alone)
 	for _, test := range []struct{ args, podIP, want string }{
 		{"elect --http 4040", "", "--id is missing"},
 		{"elect --id web", "", "--http is missing"},

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"io"
 	"log/slog"
 	"math"
@@ -20,6 +21,7 @@ import (
 
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
+	"highlander/cmd/highlander/internal/cli/target"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cmd/highlander/internal/node/endpoint"
 	"highlander/internal/base/async"
@@ -39,6 +41,20 @@ type nodeFlags struct {
 	log       logFlags
 
 	storeOptions []store.Option // override the URL of a server
+	runsJobs     bool
+
+	// refusals are the reasons not to start, although each flag is valid: work would run twice, or not at all.
+	// Each is one line that ends with its remedy. They are collected, so that one start reports all of them.
+	refusals []error
+}
+
+// refuse adds the errors that are not nil to the refusals.
+func (f *nodeFlags) refuse(errs ...error) {
+	for _, err := range errs {
+		if err != nil {
+			f.refusals = append(f.refusals, err)
+		}
+	}
 }
 
 func (f *nodeFlags) addService(set *pflag.FlagSet) {
@@ -46,7 +62,7 @@ func (f *nodeFlags) addService(set *pflag.FlagSet) {
 }
 
 // withNode opens the log, the Service and the cluster that the flags name, and calls serve, which
-// starts the node.
+// starts the node. If there are refusals, it returns them instead.
 func (f *nodeFlags) withNode(cmd *cobra.Command, serve func(node.Config) error) error {
 	if err := f.hosts.check(f.http); err != nil {
 		return err
@@ -54,7 +70,13 @@ func (f *nodeFlags) withNode(cmd *cobra.Command, serve func(node.Config) error) 
 
 	log := f.log.newLogger(cmd.ErrOrStderr())
 	defer async.Flush(log, async.FlushTime)
-	warnOfRepeats(cmd.Flags(), log)
+	cluster, err := f.parseCluster(cmd, log)
+	f.refuse(err)
+	f.refuse(checkRepeats(cmd.Flags())...)
+	if err := cli.UsageErrors(f.refusals); err != nil {
+		return err
+	}
+
 	f.alarm.warnOfBrokenCommands(cmd.Context(), log)
 	cfg := node.Config{Log: log, HTTP: f.http, AllowHosts: f.hosts.allowed, Alarm: f.alarm.AlarmConfig}
 
@@ -66,14 +88,25 @@ func (f *nodeFlags) withNode(cmd *cobra.Command, serve func(node.Config) error) 
 		cfg.Service = publisher
 	}
 
-	cluster, err := clusterOf(cmd, log, f.storeOptions...)
-	if err != nil {
-		return err
-	}
 	cluster.SetDefaultPatience(node.DefaultPatience, node.DefaultQuorumPatience)
 	cluster.ChooseStateFolder(os.Getenv(stateEnv), cmp.Or(f.id, f.stateName))
 	cfg.Cluster = cluster
 	return serve(cfg)
+}
+
+// parseCluster returns the cluster of a node. Unlike an inspecting command, a node needs a URL: without one,
+// each host would form a cluster of its own and run the work.
+func (f *nodeFlags) parseCluster(cmd *cobra.Command, log *slog.Logger) (*target.Cluster, error) {
+	cluster, err := clusterOf(cmd, log, f.storeOptions...)
+	switch {
+	case err != nil:
+		return nil, err
+	case cluster.URL() == "":
+		return nil, fmt.Errorf("--cluster is missing, and %s is not set (sudo drops it); %s", clusterEnv, urlRemedy)
+	case f.runsJobs:
+		return cluster, cluster.CheckJobs()
+	}
+	return cluster, nil
 }
 
 // logFlags say what a node logs, and how.

@@ -1,18 +1,21 @@
 package main
 
 import (
-	"log/slog"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
 
-const joinCommands = "join the commands with &&"
+const joinCommands = "join the commands, as in 'FIRST && SECOND'"
 
 // adviceForRepeats maps each flag that users may expect to be repeatable to advice on what to do instead.
 var adviceForRepeats = map[string]string{
-	"file":        "start one process for each file",
-	"schedule":    "use a crontab with one line for each schedule",
+	"file":        "start one process for each file, each with its own --id",
+	"schedule":    "use --file, with one line for each schedule",
 	"only-if":     joinCommands,
 	"health-cmd":  joinCommands,
 	"health-url":  "use --health-cmd to check several URLs",
@@ -42,16 +45,27 @@ type trackedValue struct {
 
 // Set implements [pflag.Value].
 func (v *trackedValue) Set(value string) error {
-	v.isRepeated = v.isRepeated || v.flag.Changed && value != v.String()
+	v.isRepeated = v.isRepeated || v.flag.Changed && value != v.String() && v.isInEffect()
 	return v.Value.Set(value)
 }
 
-// warnOfRepeats logs the flags that have lost a value. That is not an error, because the OPTIONS variable of a
-// systemd unit may override a flag that the unit sets. The values are omitted, because a command may contain a secret.
-func warnOfRepeats(flags *pflag.FlagSet, log *slog.Logger) {
+// isInEffect reports whether anything is lost if the current value is replaced. A file that does not exist
+// is not, so the OPTIONS variable of a systemd unit can name another crontab than the unit's own.
+func (v *trackedValue) isInEffect() bool {
+	if v.flag.Name != "file" {
+		return true
+	}
+	_, err := os.Stat(v.String())
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// checkRepeats returns an error for each flag that has lost a value. The values are omitted, because a command
+// may contain a secret.
+func checkRepeats(flags *pflag.FlagSet) (errs []error) {
 	flags.Visit(func(flag *pflag.Flag) {
 		if v, ok := flag.Value.(*trackedValue); ok && v.isRepeated {
-			log.Warn("a flag is given more than once, and only the last value counts", "flag", "--"+flag.Name, "hint", adviceForRepeats[flag.Name])
+			errs = append(errs, fmt.Errorf("--%s is given more than once, and only the last value would count; %s", flag.Name, adviceForRepeats[flag.Name]))
 		}
 	})
+	return errs
 }

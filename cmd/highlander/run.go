@@ -29,7 +29,8 @@ func newRunCommand() *cobra.Command {
     --restart no --stop-exit-code 143 -- ./migrate
 
   # Exit with 75 if it is already running on any host:
-  highlander run --id backup --wait 0 --restart no -- /usr/local/bin/backup`,
+  highlander run --id backup --wait 0 --restart no \
+    --cluster postgres://app@db/app -- /usr/local/bin/backup`,
 		Long: `Run waits until no other node runs the id, and then runs the command. When the
 command has succeeded, or has failed too often, run exits with its exit code. The
 next node that is waiting then runs the command too. For a command that should
@@ -114,11 +115,14 @@ func (f *runFlags) run(cmd *cobra.Command, args []string) error {
 	if err := f.parse(cmd, args); err != nil {
 		return err
 	}
+	// A command that only takes its turn may be meant to leave work behind on every host, as
+	// "docker compose up -d" does in a rolling deploy.
+	isWorker := f.Restart == node.RestartAlways || cmd.Name() == "serve" && !f.HoldWhenDone
+	if isWorker {
+		f.refuse(daemonclient.CheckWorker(args))
+	}
 	return f.withNode(cmd, func(cfg node.Config) error {
-		// A command that only takes its turn may be meant to leave work behind on every host, as
-		// "docker compose up -d" does in a rolling deploy.
-		keepsID := cmd.Name() == "serve" || f.Restart == node.RestartAlways || f.HoldWhenDone
-		if keepsID {
+		if isWorker || f.HoldWhenDone {
 			daemonclient.WarnOfWorker(cfg.Log, args)
 		}
 		return node.Run(cmd.Context(), cfg, f.RunConfig)

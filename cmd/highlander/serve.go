@@ -34,7 +34,8 @@ func newServeCommand() *cobra.Command {
     -- /usr/bin/mailer
 
   # To try it, in two terminals:
-  highlander serve --id hello -- sh -c 'while :; do date; sleep 1; done'`,
+  highlander serve --id hello --cluster gossip:// \
+    -- sh -c 'while :; do date; sleep 1; done'`,
 		Long: `The command is restarted whenever it exits. An exit within ` + serveMinRunTime.String() + ` of the start counts
 as a failure, even with code 0. If the command keeps failing, the hosts try it in
 turn, with growing pauses. "highlander status", with the same cluster URL, shows

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 
 	"highlander/internal/connect/smallfile"
@@ -33,6 +34,9 @@ func TakeConfigExitCode() (int, error) {
 // error about a file is none: the program may be on a volume that is mounted later, a secret may
 // be on its way, and a crontab may be replaced.
 func (e *ExitError) IsBadSetting() bool {
-	aboutFile := smallfile.IsCause(e.Err) || errors.As(e.Err, new(*exec.Error)) || errors.As(e.Err, new(ErrorList))
-	return e.Code == ExitUsage && e.Err != nil && !aboutFile
+	list := ErrorList{e.Err}
+	errors.As(e.Err, &list)
+	return e.Code == ExitUsage && slices.ContainsFunc(list, func(err error) bool {
+		return err != nil && !smallfile.IsCause(err) && !errors.As(err, new(*exec.Error))
+	})
 }

@@ -29,8 +29,13 @@ func UsageErrorf(format string, args ...any) error {
 	return &ExitError{Code: ExitUsage, Err: fmt.Errorf(format, args...)}
 }
 
-// UsageErrors returns one usage error for several mistakes.
-func UsageErrors(errs []error) error { return &ExitError{Code: ExitUsage, Err: ErrorList(errs)} }
+// UsageErrors returns one usage error for several mistakes, or nil if there is none.
+func UsageErrors(errs []error) error {
+	if len(errs) == 0 {
+		return nil
+	}
+	return &ExitError{Code: ExitUsage, Err: ErrorList(errs)}
+}
 
 // ErrorList is printed with one line for each error.
 type ErrorList []error

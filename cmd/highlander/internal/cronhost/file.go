@@ -17,6 +17,7 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/daemonclient"
 	"highlander/internal/base/safeerr"
+	"highlander/internal/connect/smallfile"
 	"highlander/internal/crontab"
 	"highlander/internal/crontab/cronline"
 	"highlander/internal/crontab/jobset"
@@ -66,8 +67,9 @@ func (f *File) read() ([]byte, error) {
 	return data, err
 }
 
-// Parse returns the jobs of a crontab, whose ids lack its name. The error joins one error
-// for each bad line, which begins with the name of the file.
+// Parse returns the jobs of a crontab, whose ids lack its name. The error joins one error for each bad line
+// and each refusal, which begins with the name of the file. If all lines are valid, Parse returns the jobs
+// of a refused file too, so that their ticks can be printed. They must not run.
 //
 // The start of "highlander cron", each reload and "cron next" all call Parse, so it is the place for
 // refusals and warnings about a crontab.
@@ -83,16 +85,10 @@ func (f *File) Parse(data []byte) (jobs []Job, warnings []string, err error) {
 		jobs = append(jobs, job)
 	}
 
+	slices.SortStableFunc(b.errs, func(a, b error) int { return lineOf(a.Error()) - lineOf(b.Error()) })
+	err = f.joinErrors(append(b.errs, f.refusals(tab.Entries)...))
 	if len(b.errs) > 0 {
-		slices.SortStableFunc(b.errs, func(a, b error) int { return lineOf(a.Error()) - lineOf(b.Error()) })
-		for i, err := range b.errs {
-			b.errs[i] = fmt.Errorf("%s: %w", f.Path, err)
-		}
-		return nil, nil, errors.Join(b.errs...)
-	}
-
-	if f.Name != "" && len(jobs) > jobset.MaxNamedJobs {
-		return nil, nil, fmt.Errorf("%s: it has %d jobs; at most %d are allowed with --id, so split it into several crontabs", f.Path, len(jobs), jobset.MaxNamedJobs)
+		return nil, nil, err
 	}
 
 	slices.SortStableFunc(b.warnings, func(a, b string) int { return lineOf(a) - lineOf(b) })
@@ -102,7 +98,45 @@ func (f *File) Parse(data []byte) (jobs []Job, warnings []string, err error) {
 	if len(jobs) == 0 {
 		b.warnings = append(b.warnings, "it has no job; highlander cron waits for a reload")
 	}
-	return jobs, b.warnings, nil
+	return jobs, b.warnings, err
+}
+
+// refusals returns the reasons not to run a crontab, other than its bad lines.
+func (f *File) refusals(entries []crontab.Entry) (errs []error) {
+	if cronReads(f.Path) {
+		errs = append(errs, errors.New("this host's cron daemon runs it too; move it out of cron's reach, such as to /etc/highlander"))
+	}
+	if f.Name == "" {
+		return append(errs, checkIDs(entries)...)
+	}
+	if len(entries) > jobset.MaxNamedJobs {
+		errs = append(errs, fmt.Errorf("it has %d jobs; at most %d are allowed with --id, so split it into several crontabs", len(entries), jobset.MaxNamedJobs))
+	}
+	return errs
+}
+
+// checkIDs refuses derived ids in a crontab without a name. An edit changes such an id, and old and new nodes
+// then both run the line. The remedy for each line is the comment that keeps its id.
+func checkIDs(entries []crontab.Entry) (errs []error) {
+	for _, entry := range entries {
+		if !entry.NamedID {
+			errs = append(errs, fmt.Errorf("above line %d, write: # id: %s", entry.Line, entry.ID))
+		}
+	}
+	if len(errs) == 0 {
+		return nil
+	}
+	return slices.Insert(errs, 0, errors.New("without --id, each job needs an id comment, or an edit runs it twice; "+
+		"for a new set-up, add --id NAME; if nodes already run this file, --id would change its ids, so add the comments instead"))
+}
+
+// joinErrors joins errors about the file, and begins each with its name.
+func (f *File) joinErrors(errs []error) error {
+	named := make([]error, len(errs))
+	for i, err := range errs {
+		named[i] = smallfile.Error{Err: fmt.Errorf("%s: %w", f.Path, err)}
+	}
+	return errors.Join(named...)
 }
 
 // exposure is a way in which another user of the host could change a crontab.
@@ -117,12 +151,6 @@ func (f *File) LogJobs(log *slog.Logger, jobs []Job, warnings []string) {
 	// Unlike cron, highlander runs such a file.
 	if e, found := findExposure(f.Path); found {
 		log.Warn("other users can change the crontab, and so run commands as highlander's user", "file", f.Path, "cause", e.cause, "remedy", e.remedy)
-	}
-	if cronReads(f.Path) {
-		log.Warn("this host's cron daemon runs the crontab, too; move the file elsewhere, or its jobs run more than once", "file", f.Path)
-	}
-	if f.Name == "" && slices.ContainsFunc(jobs, func(job Job) bool { return !job.NamedID }) {
-		log.Warn("the crontab has no name, and ids are derived from its commands: an edited line runs twice during a rollout; name the crontab with --id", "file", f.Path)
 	}
 
 	for _, job := range jobs {

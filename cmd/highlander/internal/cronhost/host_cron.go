@@ -19,7 +19,8 @@ func cronReadsBelow(root, file string) bool {
 		return false
 	}
 
-	pid, _ := os.ReadFile(filepath.Join(root, "run/crond.pid")) // it may be left over
+	// The file may be left over, and another program may have the pid by now.
+	pid, _ := os.ReadFile(filepath.Join(root, "run/crond.pid"))
 	name, _ := os.ReadFile(filepath.Join(root, "proc", strings.TrimSpace(string(pid)), "comm"))
-	return strings.HasPrefix(string(name), "cron")
+	return string(name) == "cron\n" || string(name) == "crond\n"
 }

@@ -20,9 +20,16 @@ func TestCronReads(t *testing.T) {
 		}
 	}
 
+	if cronReadsBelow(root, "/etc/cron.d/shop") {
+		t.Error("the file counts in a container without a daemon")
+	}
 	write("run/crond.pid", "42\n")
 	if cronReadsBelow(root, "/etc/crontab") {
 		t.Error("a daemon that has ended counts")
+	}
+	write("proc/42/comm", "cronolog\n")
+	if cronReadsBelow(root, "/etc/crontab") {
+		t.Error("another program with the daemon's pid counts")
 	}
 	write("proc/42/comm", "cron\n")
 	for file, want := range map[string]bool{"/etc/crontab": true, "/etc/cron.d/shop": true, "/etc/cron.d/shop.off": false, "/etc/shop.crontab": false} {

@@ -14,7 +14,7 @@ func TestSourcesHaveNoSecretsAndFit(t *testing.T) {
 		"# highlander: --private-output\n@daily ./backup hunter\n" +
 		"@daily ./sync " + strings.Repeat("north ", 20) + "south\n"
 
-	file := File{CheckOnly: true, NewJob: func(_ *time.Location, flags []string) (Job, error) {
+	file := File{Name: "shop", CheckOnly: true, NewJob: func(_ *time.Location, flags []string) (Job, error) {
 		return Job{PrivateOutput: slices.Contains(flags, "--private-output")}, nil
 	}}
 	jobs, _, err := file.Parse([]byte(text))

@@ -60,6 +60,7 @@ func TestJobThatRunsInAContainerGetsAWarningUnlessItHasARemedy(t *testing.T) {
 		`flock -n /run/lock/report -c "docker exec app report"`:          true,
 		"nohup docker exec app report":                                   true,
 		"docker run --rm postgres pg_dump -d shop":                       true,
+		"docker run --rm app -d shop":                                    true,
 		"docker run --name a-d app report":                               true,
 
 		"docker run -u $(id -u) -v $(pwd):/w --init app report":   false,
@@ -87,7 +88,50 @@ func TestJobThatRunsInAContainerGetsAWarningUnlessItHasARemedy(t *testing.T) {
 func TestWarningAboutPM2NamesItsRuntime(t *testing.T) {
 	var log strings.Builder
 	WarnOfWorker(slog.New(slog.NewTextHandler(&log, nil)), []string{"pm2", "start", "app.js"})
-	if !strings.Contains(log.String(), "pm2-runtime") {
+	if !strings.Contains(log.String(), "pm2-runtime with a PM2_HOME of its own") {
 		t.Errorf("the warning is %q", log.String())
+	}
+}
+
+func TestWorkerThatDetachesIsRefused(t *testing.T) {
+	for command, want := range map[string]bool{
+		"systemctl start app":               true,
+		"sudo systemctl --user restart app": true,
+		"docker run -d app":                 true,
+		"docker run -dit app":               true,
+		"docker run -dp 80:80 app":          true,
+		"docker run --rm --name app -e KEY=secret -p 80:80 --detach app": true,
+		"podman run --network=host -v /a:/a --detach=true app":           true,
+		"docker exec -u app -d app worker":                               true,
+		"docker compose up -d":                                           true,
+		"docker compose -f prod.yaml up web --detach":                    true,
+		"docker compose up --wait":                                       true,
+		"docker compose restart":                                         true,
+		"docker start app":                                               true,
+		"npx pm2 start app.js":                                           true,
+
+		"systemctl start --wait app":                         false,
+		"systemctl --wait start app":                         false,
+		"docker run --rm app -d":                             false,
+		"docker run -it app -d":                              false,
+		"docker run --rm --network=host app --detach":        false,
+		"docker run -p80:80 app -d":                          false,
+		"docker run --name app postgres postgres -d 2":       false,
+		"docker run --detach=false --detach-keys ctrl-x app": false,
+		"docker exec app worker -d":                          false,
+		"docker compose run --no-deps -T app -d":             false,
+		"docker compose up":                                  false,
+		"docker start -a app":                                false,
+		"podman start --attach app":                          false,
+		"docker events":                                      false,
+		"pm2 start app.js --no-daemon":                       false,
+		"pm2-runtime start app.js":                           false,
+		"env PM2_HOME=/run/app pm2-runtime start app.js":     false,
+		"./worker start -d":                                  false,
+	} {
+		err := CheckWorker(strings.Fields(command))
+		if (err != nil) != want || err != nil && strings.Contains(err.Error(), "secret") {
+			t.Errorf("%s: got %v, want a refusal: %v", command, err, want)
+		}
 	}
 }

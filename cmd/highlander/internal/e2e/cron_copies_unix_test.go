@@ -71,12 +71,12 @@ func TestCopiesOfACrontabShowEverywhere(t *testing.T) {
 func TestBadFileOfAnUnnamedCrontabIsAWarning(t *testing.T) {
 	t.Parallel()
 	d := deployEmbedded(t)
-	file := writeFile(t, "crontab", "@yearly true\n", 0o600)
+	file := writeFile(t, "crontab", "# id: a\n@yearly true\n", 0o600)
 	d.startCron("a", "--file", file)
 	d.awaitProblemLine("a", "no standby")
 
 	must(t, os.Remove(file))
 	d.awaitProblemLine("a", "a: bad crontab")
-	must(t, os.WriteFile(file, []byte("@yearly true\n"), 0o600))
+	must(t, os.WriteFile(file, []byte("# id: a\n@yearly true\n"), 0o600))
 	d.awaitProblemLine("a", "no standby")
 }

@@ -132,16 +132,29 @@ func TestNamedCrontabFollowsItsFile(t *testing.T) {
 func TestUnnamedCrontabIsReloadedOnlyAtTheSignal(t *testing.T) {
 	t.Parallel()
 	m := &configMap{t: t, dir: t.TempDir()}
-	m.set("@every 1s echo one\n")
+	m.set("# id: a\n@every 1s echo one\n")
 	p := start(t, "cron", "--file", m.file(), "--cluster", patientAlone)
-	p.stderr.next("the crontab has no name")
-	p.stderr.next("the crontab has a job", "id=echo-", "line=1")
+	p.stderr.next("job output", "line=one")
 
-	m.set("@every 1s echo two\n")
+	m.set("# id: a\n@every 1s echo two\n")
 	p.stderr.next("the crontab has changed", "SIGUSR2")
 	p.stderr.next("job output", "line=one")
 	p.signal(syscall.SIGUSR2)
 	p.stderr.next("job output", "line=two")
+}
+
+func TestRefusedReloadKeepsTheOldJobs(t *testing.T) {
+	t.Parallel()
+	d, m := deployEmbedded(t), &configMap{t: t, dir: t.TempDir()}
+	m.set("# id: a\n@every 1s echo one\n")
+	p := d.startCron("a", "--file", m.file())
+	p.stderr.next("job output", "line=one")
+
+	m.set("@every 1s echo two\n")
+	p.signal(syscall.SIGUSR2)
+	p.stderr.next("the old one is still running", "# id: echo-")
+	d.awaitProblemLine("a", "a: bad crontab")
+	p.stderr.next("job output", "line=one")
 }
 
 func TestCrontabFromAPipeIsNotReadAgain(t *testing.T) {
@@ -149,6 +162,7 @@ func TestCrontabFromAPipeIsNotReadAgain(t *testing.T) {
 	p := prepare(t, "cron", "--id", "shop", "--file", "/dev/stdin", "--cluster", patientAlone)
 	p.cmd.Stdin = strings.NewReader("@every 1s echo one\n")
 	p.start()
+	p.stderr.next("the crontab has a job", "id=shop/echo-", "line=1")
 	p.stderr.next("job output")
 	p.signal(syscall.SIGUSR2)
 	p.stderr.next("the old one is still running", "not a regular file")

@@ -10,7 +10,7 @@ import (
 
 // The stories check the rules of placement. This test checks that the flags reach each job.
 func TestPlacementFlagsMoveTheJobsOfAnUnnamedCrontab(t *testing.T) {
-	const crontab, jobs = "@yearly true\n@yearly false\n", 2
+	const crontab, jobs = "# id: a\n@yearly true\n# id: b\n@yearly false\n", 2
 	movesJobs := func(flags string, share int) func(*testing.T) {
 		return func(t *testing.T) {
 			d := deployEmbedded(t)

@@ -141,7 +141,7 @@ func TestSystemCrontabRunsAsItsUser(t *testing.T) {
 
 	file := writeFile(t, "crontab", "LOGNAME=other\n@every 1s "+account.Username+` echo "$(id -u):$(id -g):$USER:$LOGNAME:$HOME:$(pwd -P):$PGPASSWORD."
 HOME=`+lateHome+"\n@every 1s "+me.Username+` echo "started in /$(pwd -P | sed 's,.*/,,')."`, 0o600)
-	p := prepare(t, "cron", "--file", file, "--system", "--cluster", patientAlone)
+	p := prepare(t, "cron", "--id", "shop", "--file", file, "--system", "--cluster", patientAlone)
 	p.cmd.Env = append(p.cmd.Env, "PGPASSWORD=s3cret")
 	p.start()
 	p.stderr.has("job output", strings.Join([]string{account.Uid, account.Gid, account.Username, account.Username, account.HomeDir, dir, secret}, ":")+".")

@@ -249,7 +249,7 @@ func TestPasswordsOfACommandAndItsCheckAreShownNowhere(t *testing.T) {
 	t.Parallel()
 	d, events := deployEmbedded(t), filepath.Join(t.TempDir(), "events")
 	const leak = `printf 'app:s3cret@tcp(db)/x \033[36mpassword\033[0m=s3cret\n'; exit 1`
-	jobs := d.startCron("a", "--file", writeFile(t, "crontab", "@every 1s "+leak+"\n", 0o600))
+	jobs := d.startCron("a", "--file", writeFile(t, "crontab", "# id: leak\n@every 1s "+leak+"\n", 0o600))
 	jobs.stderr.has("job output")
 	id := d.awaitID("a", "a failure", func(id highlander.IDStatus) bool { return id.Failure != nil })
 	worker := startNode(t, patientAlone, "sleep 1000 # password=s3cret", "--events", events, "--health-cmd", leak, "--health-interval", "10ms")

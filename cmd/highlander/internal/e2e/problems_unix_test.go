@@ -64,7 +64,7 @@ func TestFailureOfAJobIsAProblemAndOutlastsItsResult(t *testing.T) {
 func TestOutputOfAJobCanStayOutOfTheCluster(t *testing.T) {
 	t.Parallel()
 	d := deployEmbedded(t)
-	crontab := writeFile(t, "crontab", "# highlander: --private-output\n@every 1s echo secret; false\n", 0o600)
+	crontab := writeFile(t, "crontab", "# id: a\n# highlander: --private-output\n@every 1s echo secret; false\n", 0o600)
 	d.startCron("a", "--file", crontab).stderr.has("line=secret")
 	id := d.awaitID("a", "a failure", func(id highlander.IDStatus) bool { return id.Failure != nil })
 	if id.Failure.Output != "" {

@@ -139,7 +139,7 @@ func TestFailureKeepsTheEndOfASeparateStandardError(t *testing.T) {
 	for name, args := range map[string][]string{
 		"serve":      {"serve", "--id", "hello", "--", "sh", "-c", script},
 		"single job": {"cron", "--id", "hello", "--schedule", "@every 1s", "--", "sh", "-c", script},
-		"raw output": {"cron", "--raw-output", "--file", writeFile(t, "crontab", "@every 1s "+script+"\n", 0o600)},
+		"raw output": {"cron", "--raw-output", "--file", writeFile(t, "crontab", "# id: hello\n@every 1s "+script+"\n", 0o600)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -53,7 +53,7 @@ func TestKeyProtectsTheDefaultCluster(t *testing.T) {
 	needRootForUsers(t)
 	file := writeFile(t, "crontab", "@daily root true\n", 0o600)
 	const script = `ip link set lo up
-		"$0" cron --id shop --system --file "$1" &
+		"$0" cron --id shop --system --file "$1" --cluster gossip:// &
 		until "$0" cron list shop >/dev/null 2>&1; do sleep 0.1; done
 		env -u ` + gossip.KeyEnv + ` "$0" cron pause shop >/dev/null && echo paused || echo refused
 		kill $!; wait`

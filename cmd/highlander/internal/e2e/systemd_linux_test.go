@@ -100,7 +100,7 @@ func TestNodeWithoutItsClusterIsReadyAndSaysWhatItWaitsFor(t *testing.T) {
 func TestUnitStatusShowsABadCrontabUntilItIsFixed(t *testing.T) {
 	t.Parallel()
 	file := writeFile(t, "crontab", "@daily true\n", 0o600)
-	p := prepare(t, "cron", "--file", file, "--cluster", patientAlone)
+	p := prepare(t, "cron", "--id", "shop", "--file", file, "--cluster", patientAlone)
 	systemd := listenAsSystemd(t, p)
 	p.start()
 	systemd.next("STATUS=scheduled jobs: 1")

@@ -16,6 +16,7 @@ import (
 	"highlander/gossip"
 	"highlander/internal/connect/clusterurl"
 	"highlander/internal/connect/driver"
+	"highlander/internal/hooks"
 	"highlander/internal/stores/storedriver"
 	"highlander/store"
 )
@@ -93,6 +94,14 @@ func (c *Cluster) Expect() int { return c.gossip.Expect }
 
 // HasQuorum reports whether the cluster is embedded, and its URL sets a quorum.
 func (c *Cluster) HasQuorum() bool { return c.gossip.Quorum > 1 }
+
+// CheckJobs returns an error if a node of this cluster must not run scheduled jobs.
+func (c *Cluster) CheckJobs() error {
+	if err := hooks.CheckGossipJobs(c.gossip); err != nil {
+		return fmt.Errorf("%s: %w", c.source, err)
+	}
+	return nil
+}
 
 // Patience returns how long the other nodes of an embedded cluster wait for this one. It is zero
 // on a server.
