@@ -28,7 +28,7 @@ func TestComposeWithADatabase(t *testing.T) {
 	startPostgres(t, hosts[0].dir)
 	p := newProject(t, hosts, manual.Block(t, "guides/docker.md", "HIGHLANDER_CLUSTER=postgres"))
 	p.testCompose()
-	hosts[0].run("timeout 60 docker run --rm registry.example/app:1 2>&1 | grep 'HIGHLANDER_CLUSTER is empty'")
+	hosts[0].run("timeout 60 docker run --rm registry.example/app:1 2>&1 | grep 'HIGHLANDER_CLUSTER is not set'")
 	p.checkLedgerSeesDoubleWork()
 }
 

@@ -132,7 +132,7 @@ func TestDropIn(t *testing.T) {
 		t.Error("the unit has started without its URL")
 	}
 	b.await(show("ActiveState", "app"), "failed")
-	b.await("journalctl --priority err --unit app", "HIGHLANDER_CLUSTER is empty")
+	b.await("journalctl --priority err --unit app", "HIGHLANDER_CLUSTER is not set")
 	b.expect("find /shared -name app", "")
 
 	t.Log("the same URL, as the guide says to write it")

@@ -234,19 +234,16 @@ func TestGuideToImages(t *testing.T) {
 	}
 
 	var image containerSpec
-	var variables string
 	for line := range strings.Lines(manual.Block(t, "guides/docker.md", "COPY highlander")) {
 		switch instruction, value, _ := strings.Cut(line, " "); instruction {
 		case "ENTRYPOINT":
 			must(t, json.Unmarshal([]byte(value), &image.EntryPoint))
 		case "CMD":
 			must(t, json.Unmarshal([]byte(value), &image.Command))
-		case "ENV":
-			variables += " " + strings.TrimSpace(value)
 		}
 	}
-	withoutURL := r.start("env -u " + clusterEnv + variables + " ./" + image.commandLine())
-	withoutURL.stderr.next(clusterEnv + " is empty")
+	withoutURL := r.start("env -u " + clusterEnv + " ./" + image.commandLine())
+	withoutURL.stderr.next(clusterEnv + " is not set")
 	withoutURL.exits(2)
 
 	r.start("./" + image.commandLine()).stdout.next("worker works")
