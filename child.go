@@ -55,10 +55,10 @@ type ChildSpec struct {
 	Restart Restart
 
 	// Shutdown is how long the child may take to stop; DefaultShutdown if
-	// zero. Serve waits for a child that takes longer: see WithExitOnOverrun.
+	// zero. Serve waits for a child that takes longer only while its lease lasts: see ErrOverrun.
 	//
 	// It may be longer than a lease lasts, as the lease is renewed during a planned stop.
-	// After a lost lease the child then has only until LeaseInfo.Expires.
+	// After a lost lease, another node may then start the child from LeaseInfo.Expires on.
 	//
 	// For a Supervisor, the default is the time that its children need one after another.
 	Shutdown time.Duration
@@ -88,6 +88,7 @@ type childKind struct {
 	supervisor *Supervisor   // the service, if it is a supervisor
 	job        hooks.Job     // nil unless the service is a job
 	killMargin time.Duration // zero unless the service is a [hooks.Command]
+	isCommand  bool          // the service is a [hooks.Command]
 	isElector  bool          // the service is a [hooks.Elector]
 }
 
@@ -98,7 +99,7 @@ func kindOf(service Service) childKind {
 	case hooks.JobService:
 		return childKind{job: service.Job}
 	case hooks.Command:
-		return childKind{killMargin: service.KillMargin()}
+		return childKind{isCommand: true, killMargin: service.KillMargin()}
 	case hooks.Elector:
 		return childKind{isElector: true}
 	}

@@ -271,6 +271,11 @@ var (
 	// failure, when the child failed more often than ChildSpec.MaxRestarts allows.
 	ErrTooManyRestarts = errors.New("highlander: too many restarts")
 
+	// ErrOverrun is matched by the error of Serve when a child is still running after its lease has
+	// ended and its [ChildSpec.Shutdown] has passed. Another node may be running the child too, and Go
+	// cannot kill a goroutine, so the program must exit.
+	ErrOverrun = errors.New("highlander: a child has overrun its lease, and the program must exit")
+
 	// ErrHeld is matched by the error of [Singleton.Serve] when the limit of [WithMaxWait] has
 	// passed and another node, or another singleton in this process, holds the id. It is also
 	// matched by the error of [Inspector.Forget] for an id that has a holder.

@@ -111,8 +111,9 @@
 //
 // All of them match ErrShutdown and [context.Canceled] with [errors.Is].
 //
-// A goroutine cannot be killed. A child that takes longer than [ChildSpec.Shutdown] is reported and
-// waited for. If its lease is lost or it is unhealthy, [WithExitOnOverrun] ends the process instead.
+// A goroutine cannot be killed. A child that takes longer than [ChildSpec.Shutdown] is reported, and
+// waited for while its lease lasts. Once the lease has ended too, Serve returns [ErrOverrun], and the
+// program must exit. [WithExitOnOverrun] ends the process before another node may start the child.
 //
 // # Fencing tokens and checkpoints
 //

@@ -4,11 +4,12 @@ import (
 	"context"
 	"sync"
 
+	"highlander/internal/base/nodename"
 	"highlander/internal/hooks"
 )
 
 // localLeases has the leases of all singletons of this process.
-var localLeases = leaseBook{holders: map[localID]int{}, watchers: map[localID]map[chan struct{}]bool{}}
+var localLeases = leaseBook{holders: map[localID]int{}, watchers: map[localID]map[chan struct{}]bool{}, overruns: map[processID]int{}}
 
 // leaseBook tells a singleton with [WithMaxWait] that another singleton of its node holds the id.
 // Cluster.Lookup cannot tell that, because it also names this node when the waiting singleton itself
@@ -17,6 +18,7 @@ type leaseBook struct {
 	mu       sync.Mutex
 	holders  map[localID]int
 	watchers map[localID]map[chan struct{}]bool // of ids without a holder
+	overruns map[processID]int                  // how many abandoned children are still running
 }
 
 // localID is an id on one node.
@@ -26,6 +28,34 @@ type localID struct {
 }
 
 func (l *life) localID() localID { return localID{hooks.NodeOf(l.cluster), l.spec.ID} }
+
+// processID is an id in this process. It stays the same if the program opens its cluster again.
+type processID struct {
+	simulated *hooks.Node // nil unless the node stands for a process of its own
+	host, id  string
+}
+
+func (s *Singleton) processID() processID {
+	key := processID{host: nodename.Host(s.cluster.Node()), id: s.spec.ID}
+	if node := hooks.NodeOf(s.cluster); node.IsSimulated {
+		key.simulated = node
+	}
+	return key
+}
+
+func (b *leaseBook) markOverrun(id processID, delta int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.overruns[id] += delta; b.overruns[id] == 0 {
+		delete(b.overruns, id)
+	}
+}
+
+func (b *leaseBook) hasOverrun(id processID) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.overruns[id] > 0
+}
 
 func (b *leaseBook) add(id localID) {
 	b.mu.Lock()

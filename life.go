@@ -1,6 +1,7 @@
 package highlander
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ import (
 //	                                          -> stopping -> releasing      ctx ended
 //	                                          -> moving -> joining          another node is to run the child
 //	                                          -> losing -> lost -> joining  the lease is lost
+//	                                          |         -> abandoning       ... and the child does not return
 //	                                          -> done -> releasing          the child is done, then ctx ended, or WithReleaseWhenDone
 //	                                                  -> lost -> joining    ... or the lease is lost
 //	handingOver -> yielding -> joining                                      after the pause of WithBackoff, if any
@@ -38,17 +40,19 @@ import (
 // failure counts that users see.
 type life struct {
 	*Singleton
-	ctx          context.Context // of Serve
-	above        *scope
-	held         *held         // nil without a lease
-	child        *childRun     // nil unless it runs
-	monitor      healthMonitor // of child
-	tree         treeLink      // of child
-	finished     *childRun     // the last run of a child that is done
-	policy       restartPolicy
-	restarting   bool      // the next start follows a failure
-	waitingSince time.Time // for WithMaxWait
-	err          error     // what Serve returns
+	ctx           context.Context // of Serve
+	above         *scope
+	held          *held         // nil without a lease
+	child         *childRun     // nil unless it runs
+	monitor       healthMonitor // of child
+	tree          treeLink      // of child
+	finished      *childRun     // the last run of a child that is done
+	policy        restartPolicy
+	restarting    bool      // the next start follows a failure
+	waitingSince  time.Time // for WithMaxWait
+	isAbandoned   bool      // Serve returns although the child runs
+	nestedOverrun error     // the ErrOverrun that the child has returned, from a singleton within it
+	err           error     // what Serve returns
 }
 
 // step is a state: it does its work and returns the next state, nil at the end.
@@ -79,14 +83,25 @@ func newLife(ctx context.Context, s *Singleton, above *scope) *life {
 
 // run goes through the states and returns what Serve returns.
 func (l *life) run() error {
-	defer l.flush(async.FlushTime)
-	defer l.cleanUp()
+	defer l.finish()
 	l.logStep(slog.LevelDebug, "singleton starts; its id is the uniqueness key", nil)
 	l.logStopLimit()
-	for next := step(l.joining); next != nil; {
+	for next := step(l.joining); next != nil && l.nestedOverrun == nil; {
 		next = next()
 	}
-	return l.err
+	return cmp.Or(l.nestedOverrun, l.err)
+}
+
+// finish runs when Serve returns.
+func (l *life) finish() {
+	if l.isAbandoned {
+		l.flush(exitGrace)
+		go l.awaitAbandoned()
+		return
+	}
+	defer l.show(Idle, nil)
+	defer l.flush(async.FlushTime)
+	l.cleanUp()
 }
 
 // end makes Serve return err, from a state without a lease.

@@ -20,20 +20,23 @@ const (
 	lookEvery = 100 * time.Millisecond
 )
 
-// await waits until the child has returned, and returns true. If holding is
-// true, this node has the lease, and await returns false when the lease ends. When no time is left, it
-// reports an overrun, and repeats that at growing intervals.
+// await waits until the child has returned, and returns true. If holding is true, this node has the lease,
+// and await returns false when the lease ends. Otherwise it returns false when the child must be abandoned.
+// When no time is left, it reports an overrun, and repeats that at growing intervals.
 func (l *life) await(left func() time.Duration, holding bool, cause error) bool {
 	var lost <-chan struct{}
 	if holding {
 		lost = l.held.lease.Done()
 	}
 	first, pause := true, max(l.shutdown(), time.Second)
+	shutdownLeft := countdown(l.shutdownAfterLoss())
 	for {
 		var check checkResult
 		look := min(left(), lookEvery)
 		if holding {
 			look = min(look, l.untilLook())
+		} else if !first {
+			look = min(look, l.untilAbandon(shutdownLeft()))
 		}
 		select {
 		case <-l.child.returned:
@@ -45,6 +48,8 @@ func (l *life) await(left func() time.Duration, holding bool, cause error) bool 
 		case l.child.hasReturned():
 			return true
 		case holding && l.leaseEnded():
+			return false
+		case !holding && !first && l.untilAbandon(shutdownLeft()) == 0:
 			return false
 		case check.err != nil: // overrun has resumed the checks
 			if l.handleFailedCheck(check); l.child.unhealthy != nil {
@@ -63,13 +68,16 @@ func (l *life) await(left func() time.Duration, holding bool, cause error) bool 
 
 // overrun reports a child that is still running when its time to stop is up. holding says
 // whether this node still has the lease. If the lease is lost or the child is unhealthy,
-// WithExitOnOverrun ends the process; without that option, the child goes on.
+// WithExitOnOverrun ends the process.
 func (l *life) overrun(cause error, holding, first bool) {
 	exit := !holding && l.options.exitOnOverrun
 	attrs := []any{"cause", cause, "token", l.held.lease.Token()}
 	switch {
 	case exit:
 		l.logger().Error("child is still running when its lease ends; the process ends unless the child returns at once", attrs...)
+	case !holding && l.held.untilNextStart() > 0:
+		l.show(Stopping, nil) // the liveness probe would fail for the expired lease
+		l.logger().Warn("run is still going though its lease has ended; it has to return before the job is due again", attrs...)
 	case !holding:
 		l.logger().Error("child is still running though its lease has ended; another node may be running it too", attrs...)
 	default:
@@ -88,6 +96,40 @@ func (l *life) overrun(cause error, holding, first bool) {
 	case holding: // the child may have hung just before it was told to stop, and would keep the id for ever
 		l.startChecks()
 	}
+}
+
+// untilAbandon returns how much longer Serve waits for a child whose lease has expired, given what is left
+// of the child's Shutdown.
+func (l *life) untilAbandon(shutdownLeft time.Duration) time.Duration {
+	// A guard kills commands, which includes the runs of a crontab, and an elector does no work.
+	isCrontab := l.kind.job != nil && l.held.nextStart.Load() == nil
+	if l.kind.isCommand || isCrontab || l.kind.isElector || l.options.exitOnOverrun {
+		return hooks.LongestDuration
+	}
+	return max(shutdownLeft, l.held.untilNextStart())
+}
+
+// abandoning makes Serve return [ErrOverrun] although the child is still running.
+func (l *life) abandoning() step {
+	l.isAbandoned = true
+	localLeases.markOverrun(l.processID(), 1)
+	l.show(Stopping, l.held)
+	l.logger().Error("child has overrun its lease; the program must exit", "token", l.held.lease.Token())
+	return l.end(l.overrunError())
+}
+
+// awaitAbandoned completes the stop of an abandoned child, in case the program does not exit. Until then,
+// the liveness probe fails, and no singleton of this process serves the id.
+func (l *life) awaitAbandoned() {
+	<-l.child.returned
+	l.stopped()
+	l.lost()
+	l.show(Idle, nil)
+	localLeases.markOverrun(l.processID(), -1)
+}
+
+func (s *Singleton) overrunError() error {
+	return fmt.Errorf("%w: %q has not stopped", ErrOverrun, s.spec.ID)
 }
 
 // hang reports an unhealthy child whose time to stop is up.

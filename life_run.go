@@ -3,6 +3,7 @@ package highlander
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"time"
 
@@ -62,6 +63,7 @@ func (l *life) startChild() {
 		report:      func(treeReport) {},
 		isWithin:    l.above.isWithin,
 		draining:    context.Background(),
+		abort:       l.above.abort,
 	}
 	l.tree = treeLink{overruns: below.overruns}
 	l.held.update((*failureSeries).noteStart)
@@ -95,6 +97,7 @@ func (l *life) service() Service {
 		State:            l.leaseInfo(),
 		Lease:            h.lease,
 		CheckEligibility: l.checkEligibilityForRun,
+		SetNextStart:     func(t time.Time) { h.nextStart.Store(&t) },
 		ReportRun:        func(end hooks.RunEnd) { l.reportRunEnd(h, end) },
 		InheritFailures:  func(runs hooks.FailedRuns) { h.update(func(s *failureSeries) { s.inherit(runs) }) },
 	}
@@ -279,6 +282,9 @@ func (l *life) handleTreeReport(r treeReport) {
 func (l *life) forgetChild() *childRun {
 	run := l.child
 	l.child = nil
+	if errors.Is(run.err, ErrOverrun) {
+		l.nestedOverrun = run.err
+	}
 	l.tree.hurry(nil) // frees the context
 	l.stopChecks()
 	l.showHung(false)

@@ -72,7 +72,9 @@ func (l *life) losing() step {
 	if told {
 		l.emit(EventStopping, cause)
 	}
-	l.await(left, false, cause)
+	if !l.await(left, false, cause) {
+		return l.abandoning
+	}
 	l.stopped()
 	return l.lost
 }

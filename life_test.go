@@ -207,7 +207,7 @@ func TestOverrunAloneDoesNotExit(t *testing.T) {
 		r.start(t)
 		r.cluster.grant(t).lose(highlander.ErrConflict, 0)
 		time.Sleep(6 * time.Second)
-		r.mustServe(t)
+		mustMatch(t, r.returned(t), highlander.ErrOverrun)
 	})
 }
 

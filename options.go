@@ -86,7 +86,8 @@ func WithReleaseWhenDone() Option {
 // of [ChildSpec.Shutdown]. If the cluster does not know when the lease expires, the
 // process ends ChildSpec.Shutdown after the loss. If the lease expires while the machine
 // is suspended, the process ends as soon as the machine runs again, unless the child returns at
-// once. A goroutine cannot be killed, a process can.
+// once. Without this option, Serve returns [ErrOverrun] instead, which may be after another
+// node has started the child.
 //
 // The process also ends if the child is unhealthy (see [WithHealthCheck]) and has not returned
 // within ChildSpec.Shutdown. That includes a [Supervisor] with a child that overruns its

@@ -101,22 +101,25 @@ func Wrap(c Cluster, spec ChildSpec, opts ...Option) *Singleton {
 //   - The child is done, and [WithReleaseWhenDone] was given: the lease is
 //     released. The error is the child's own, which may be nil.
 //   - The time of [WithMaxWait] is up ([ErrHeld], [ErrIneligible]).
+//   - The child is still running when its lease has ended and its [ChildSpec.Shutdown]
+//     has passed. The error matches [ErrOverrun], and the program must exit.
 //   - The cluster was closed ([ErrClosed]), or does not accept the id or the spec.
 //
 // When the lease is lost, the child is told to stop with the cause [ErrConflict]
 // or [ErrLeaseLost] and waited for; then Serve waits for the lease again. That
 // does not count as a restart.
 //
-// The order stop, wait, release holds without exception: Serve does not return
-// before the child has, however long that takes, and the lease is not released
-// before that. Nothing that Serve started outlives it, except an observer, a
-// logger or a check that hangs: Serve waits a second for them.
+// The order is always stop, wait, release: while the lease lasts, Serve waits for the
+// child however long that takes. Nothing that Serve started outlives it, except a child
+// after ErrOverrun, and an observer, a logger or a check that hangs: Serve waits a
+// second for those three.
 //
 // If the server is away when Serve is about to return, and ctx has not ended, Serve waits for up
 // to the ride-out of the cluster's URL, to record how the child has ended.
 //
 // Serve may be called again after it has returned, and starts anew. While it
-// runs, a second call is refused with an error.
+// runs, a second call is refused with an error. After ErrOverrun, every Serve of the id
+// in this process returns that error until the child has returned.
 //
 // Unlike the function [Serve] and [Supervisor.Serve], it does not return nil after a clean stop:
 //
@@ -131,7 +134,6 @@ func (s *Singleton) Serve(ctx context.Context) error {
 	if err := s.begin(); err != nil {
 		return err
 	}
-	defer s.show(Idle, nil)
 	above, leave := enterScope(ctx)
 	defer leave()
 	return newLife(ctx, s, above).run()
@@ -179,6 +181,9 @@ func (s *Singleton) ID() string { return s.spec.ID }
 
 // begin claims the singleton for one call of Serve.
 func (s *Singleton) begin() error {
+	if localLeases.hasOverrun(s.processID()) {
+		return s.overrunError()
+	}
 	node := s.cluster.Node()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -236,8 +241,10 @@ func (s *Singleton) Move(ctx context.Context) error {
 // node, and the nodes retry in turn with pauses of up to 30 seconds: see [WithBackoff].
 //
 // When ctx ends, Serve waits for fn, releases the lease and returns nil. It returns an error if an
-// argument is not valid, if the cluster is closed, or if an option such as [WithMaxWait] makes it
-// give up. For metrics, probes or the settings of [ChildSpec], use [Wrap] instead, together with
+// argument is not valid, if the cluster is closed, if an option such as [WithMaxWait] makes it
+// give up, or if fn does not stop after a lost lease ([ErrOverrun]). End the program on that error.
+//
+// For metrics, probes or the settings of [ChildSpec], use [Wrap] instead, together with
 // [Supervise] or WithBackoff.
 func Serve(ctx context.Context, c Cluster, id string, fn func(context.Context) error, opts ...Option) error {
 	spec := ChildSpec{ID: id}
@@ -261,7 +268,8 @@ func Serve(ctx context.Context, c Cluster, id string, fn func(context.Context) e
 // lease is lost or moved or fn is unhealthy, fn runs again when this node has the lease,
 // whatever fn returned. If ctx ends before fn does, fn is told to stop, and Run returns an
 // error that matches [ErrShutdown] and ctx.Err(). No failure of fn matches
-// ErrShutdown. An fn that panicked has failed: errors.As finds a *PanicError.
+// ErrShutdown. An fn that panicked has failed: errors.As finds a *PanicError. If the error
+// matches [ErrOverrun], fn is still running without its lease, and the program must exit.
 //
 // Run is not a lock for each order, request or other short-lived key: every id stays on the server and
 // in the memory of every node, even after Inspector.Forget.

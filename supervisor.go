@@ -83,7 +83,7 @@ func Supervise(strategy Strategy, children ...Service) *Supervisor {
 
 // Serve starts the children in order, and restarts them according to the strategy. It does not wait
 // for a child to be ready before it starts the next child. Serve ends for one of these reasons, and
-// always waits until all children have returned:
+// except after ErrOverrun, waits until all children have returned:
 //
 //   - ctx ends. Serve returns nil.
 //   - A child without [Child.Backoff] exceeds [Supervisor.MaxRestarts]. The error matches
@@ -97,10 +97,13 @@ func Supervise(strategy Strategy, children ...Service) *Supervisor {
 //     Remove, is never done, because it waits for more children.
 //   - A child that is a singleton or job ends with an error other than [ErrTooManyRestarts], such
 //     as [ErrClosed], or a child is not valid. Serve returns that error.
+//   - A child at any depth returns [ErrOverrun]. All children are told to stop at once. The
+//     supervisor at the top of the program returns that error within a second, even if some of
+//     them are still running, and the program must exit.
 //
 // If your own service calls Serve and returns its error, the enclosing supervisor or singleton
-// treats that as an ordinary failure of your service. Only the error for exceeding MaxRestarts
-// still escalates.
+// treats that as an ordinary failure of your service. Only ErrOverrun and the error for exceeding
+// MaxRestarts still escalate.
 //
 // Children stop in reverse order, and their contexts have the same causes as for the child of a
 // singleton. Each child is told to stop when the later children have returned or used up their
@@ -119,6 +122,9 @@ func (s *Supervisor) serve(ctx context.Context, started func()) error {
 	defer leave()
 	if err := s.validate(above.path); err != nil {
 		return err
+	}
+	if above.abort == nil {
+		return s.serveOutermost(ctx, *above, started)
 	}
 	return newSupervision(ctx, s, *above).run(started)
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"highlander/internal/base/async"
+	"highlander/internal/base/safeerr"
 	"highlander/internal/hooks"
 )
 
@@ -27,6 +28,8 @@ type supervision struct {
 	changes   *subscription // to children
 	slots     map[*member]*slot
 	forgetter *forgetter
+
+	graceEnded <-chan struct{} // closed when the children are no longer waited for; nil unless isTop
 
 	paused   []*slot   // those with a resumeAt, in any order
 	resumeAt time.Time // none of them is due before that
@@ -109,7 +112,7 @@ func (s *supervision) run(started func()) error {
 	}
 	if e, ok := err.(*escalation); ok && e.reason.isFailure() { //nolint:errorlint // a doneError may wrap one
 		s.scope.report(treeReport{kind: givingUpBegins})
-		s.stop(s.allSlots(), nil)
+		s.stop(s.allSlots(), s.graceEnded)
 		s.scope.report(treeReport{kind: givingUpEnds})
 	}
 	return err
@@ -117,7 +120,7 @@ func (s *supervision) run(started func()) error {
 
 // close stops the children, and completes the removals that have come too late for supervise.
 func (s *supervision) close() {
-	s.stop(s.allSlots(), nil)
+	s.stop(s.allSlots(), s.graceEnded)
 	s.children.unsubscribe(s.changes)
 	for change, ok := s.changes.next(); ok; change, ok = s.changes.next() {
 		if change.kind == memberRemoved {
@@ -234,6 +237,9 @@ func (s *supervision) handleReturn(c *slot) error {
 	drained := c.singleton != nil && c.draining.Err() != nil
 	escalated := escalationOf(c.kind, c.run)
 	err := s.collect(c)
+	if errors.Is(err, ErrOverrun) {
+		return err
+	}
 	if drained || c.retired {
 		return nil
 	}
@@ -366,7 +372,12 @@ func (s *supervision) startChild(c *slot) {
 	started := make(chan struct{})
 	go func() {
 		defer s.children.endRun(c.member, run, s.changes)
-		run.serve(ServiceFunc(func(ctx context.Context) error {
+		run.serve(ServiceFunc(func(ctx context.Context) (err error) {
+			defer func() {
+				if errors.Is(safeerr.Of(err), ErrOverrun) {
+					s.scope.abort(err)
+				}
+			}()
 			if c.kind.supervisor != nil {
 				return c.kind.supervisor.serve(ctx, func() { close(started) })
 			}

@@ -42,6 +42,9 @@ type scope struct {
 
 	// urgent ends when there is no time to stop children one after another. Its cause is theirs.
 	urgent context.Context
+
+	// abort ends the outermost supervisor with an [ErrOverrun]. It is nil if there is no supervisor above.
+	abort func(error)
 }
 
 type scopeKey struct{}

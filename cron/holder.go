@@ -437,6 +437,9 @@ func (h *holder) save(ctx context.Context) error {
 		return fmt.Errorf("save the job's state: %w", err)
 	}
 	h.queueClient.noteSave(time.Since(begin))
+	if _, isOfProgram := h.line.(standalone); isOfProgram { // the runs of a crontab are commands, which a guard kills
+		h.control.SetNextStart(h.nextStartElsewhere(wallClock()))
+	}
 	h.markSaved()
 	// Pass results to the singleton only after the save. Otherwise, if the save failed, the next
 	// holder would record and pass on the same results again.

@@ -85,6 +85,10 @@ type Job struct {
 
 	// Shutdown is how long Run may take to return after its context was canceled;
 	// highlander.DefaultShutdown if zero. See highlander.ChildSpec.Shutdown.
+	//
+	// A run that takes longer after a lost lease is waited for until another node may start the job.
+	// That is at its next tick, at once with Rerun or "@reboot", and otherwise never with Overlap. Serve
+	// then returns highlander.ErrOverrun, and the program must exit.
 	Shutdown time.Duration
 
 	// Retries is how many times a run that failed or timed out is tried again. The first pause is

@@ -86,6 +86,22 @@ func (m *stateMachine) takeOver(now time.Time, mayReport bool) {
 	m.adoptSchedule(now)
 }
 
+// nextStartElsewhere returns from when a holder that takes the state over could start a run that must not
+// overlap with the runs in progress.
+func (m *stateMachine) nextStartElsewhere(now time.Time) time.Time {
+	next := m.Next
+	if m.Paused { // the job may be resumed at any time
+		next = nextTick(m.plan.schedule, now)
+	}
+	switch {
+	case m.plan.Rerun, m.plan.kind.RunsAtTakeOver:
+		return now
+	case m.plan.Overlap, next.IsZero():
+		return now.Add(hooks.LongestDuration)
+	}
+	return next
+}
+
 // adoptSchedule stores the job's configured schedule in the state, if the state has another
 // schedule. The new schedule applies from now on; its earlier ticks do not run.
 func (m *stateMachine) adoptSchedule(now time.Time) {

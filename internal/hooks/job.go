@@ -37,6 +37,11 @@ type Control struct {
 	// EligibilityInterval is the time between two checks of an ineligible node. It is zero if there is no check.
 	EligibilityInterval time.Duration
 
+	// SetNextStart says when another holder would start a run, given the saved state. From then on, a run that
+	// has outlasted its lease ends the singleton with highlander.ErrOverrun. If a job never calls
+	// SetNextStart, the singleton waits for its runs.
+	SetNextStart func(time.Time)
+
 	// ReportRun shows the result of a run in the status of the id. Call it once the result is saved.
 	ReportRun func(RunEnd)
 

@@ -25,6 +25,9 @@ type Node struct {
 	// AwaitWrite implements [Node.CheckWrite]. It is nil in a cluster without a server.
 	AwaitWrite func(context.Context) error
 
+	// IsSimulated says that the node stands for a process of its own, in a test.
+	IsSimulated bool
+
 	mu        sync.Mutex
 	hintParts []string
 	failed    []FailedCheck // sorted by id; only those that fit into the hint

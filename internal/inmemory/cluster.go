@@ -60,7 +60,7 @@ func (c *Cluster) Node(name string) highlander.Cluster {
 		}
 	}
 	n := &node{cluster: c, base: name, name: fmt.Sprintf("%s#%d", name, starts), since: time.Now(), processStart: c.nextProcessStart()}
-	n.Link = hooks.LinkTo(&hooks.Node{Publish: n.publishHint})
+	n.Link = hooks.LinkTo(&hooks.Node{Publish: n.publishHint, IsSimulated: true})
 	c.nodes = append(c.nodes, n)
 	c.nodesChanged()
 	return n
