@@ -40,9 +40,10 @@ type Child struct {
 	Ineligible []Host // where the eligibility check fails; no check if empty
 	NeedsMount bool   // of all lines of a crontab or none: its runs fail during an [Unmount], as does its check
 
-	StopTime   time.Duration // how long it takes to return, unless its lease expires first
-	Checkpoint bool          // each run loads the checkpoint and saves one
-	Fault      Fault
+	StopTime    time.Duration // how long it takes to return, unless its lease expires first
+	IgnoresLoss bool          // after a lost lease, it works on until it is done or its process ends; only on a server
+	Checkpoint  bool          // each run loads the checkpoint and saves one
+	Fault       Fault
 }
 
 func (c Child) shutdown() time.Duration { return cmp.Or(c.Shutdown, highlander.DefaultShutdown) }

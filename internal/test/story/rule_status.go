@@ -158,7 +158,8 @@ func (c statusRule) checkLosses(s status) {
 		for _, end := range s.History {
 			at := end.Time.Sub(epoch)
 			isOfRun := end.Node == r.Process.Node && at > r.LeaseSince && at <= r.To
-			if isOfRun && (end.Reason != reason || at < r.To-time.Millisecond) {
+			stoppedAt := min(r.To, r.Told+r.TimeLeft) // a run may ignore the expiry of its lease
+			if isOfRun && (end.Reason != reason || at < stoppedAt-time.Millisecond) {
 				c.failf(s.ID, s.at, "an outage has stopped it at %s, but status shows %q at %s", clock(r.To), end.Reason, clock(at))
 			}
 		}

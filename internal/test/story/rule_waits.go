@@ -1,6 +1,7 @@
 package story
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -123,7 +124,7 @@ func (c waitsRule) checkRestarts(w Worker) {
 	}
 
 	for _, p := range c.Processes {
-		if p.GaveUpOn == w.ID && !states[p].gaveUp {
+		if p.GaveUpOn == w.ID && errors.Is(p.Err, highlander.ErrTooManyRestarts) && !states[p].gaveUp {
 			c.failf(w.ID, p.Stopping, "%v gives up within the restart intensity", p)
 		}
 	}

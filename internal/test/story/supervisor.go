@@ -38,6 +38,8 @@ type process struct {
 	tryMark  tryMark
 	crash    func()
 	killed   atomic.Bool
+	alive    context.Context // ends when the process is killed, or exits because of an overrun
+	end      context.CancelFunc
 
 	offlineUntil atomic.Int64 // a time.Duration: the end of the last time in which it was cut off
 }
@@ -70,10 +72,13 @@ func (w *world) nodeName(host Host) string {
 func (s *supervisor) runProcess(ctx context.Context) {
 	p := &process{recorder: &s.world.recorder}
 	p.tryMark = tryMark{s.world.markOf(s.Replica), &p.killed}
+	p.alive, p.end = context.WithCancel(context.Background())
+	defer p.end()
 	launched := now()
 	if p.node, p.crash = s.world.backend.join(ctx, s.name); p.node == nil {
 		return
 	}
+	hooks.NodeOf(p.node).IsSimulated = true
 	p.Process = &Process{Replica: s.Replica, Span: Span{now(), Never}, Node: p.node.Node(), Launched: launched, Stopping: Never, ProbePassed: Never}
 	p.record(func(j *Journal) { j.Processes = append(j.Processes, p.Process) })
 	services := p.services(s.world.program)
@@ -91,6 +96,9 @@ func (s *supervisor) runProcess(ctx context.Context) {
 		serving.Go(func() {
 			if err := service.Serve(ctx); !errors.Is(err, highlander.ErrShutdown) {
 				p.recordGivingUp(id, err)
+				if errors.Is(err, highlander.ErrOverrun) { // as log.Fatal does
+					p.kill()
+				}
 				shutDown()
 			}
 		})
@@ -135,10 +143,17 @@ func (s *supervisor) kill() {
 		s.stop()
 		return
 	}
-	p.recorder.recordKill(p.Process)
-	p.killed.Store(true)
-	p.crash()
+	p.kill()
 	s.cancel()
+}
+
+// kill ends the process and its runs at once.
+func (p *process) kill() {
+	p.recorder.recordKill(p.Process)
+	if !p.killed.Swap(true) {
+		p.crash()
+	}
+	p.end()
 }
 
 func (p *process) record(change func(*Journal)) { p.recorder.recordFor(p.Process, change) }

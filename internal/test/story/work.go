@@ -51,6 +51,10 @@ func (p *process) work(ctx context.Context, c Child, run *Run, d time.Duration, 
 	case !retry.Sleep(ctx, d+rand.N(time.Millisecond)):
 		ending, result = Stopped, nil
 		p.recordTold(ctx, lease, run)
+		if c.IgnoresLoss && isClosed(lease.Done()) {
+			retry.Sleep(p.alive, d-(now()-run.From))
+			break
+		}
 		windDown(lease, c.StopTime)
 	case result != nil:
 		ending = Failed

@@ -1,0 +1,58 @@
+package story
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"highlander"
+)
+
+func expectOverruns(t *testing.T, j *Journal, want int) {
+	t.Helper()
+	if got := filter(j.Processes, func(p *Process) bool { return errors.Is(p.Err, highlander.ErrOverrun) }); len(got) != want {
+		t.Errorf("%d processes have exited because of an overrun, want %d", len(got), want)
+	}
+}
+
+// The rules require that the successor does not start beside the child.
+func TestChildThatIgnoresALostLeaseEndsItsProcess(t *testing.T) {
+	deaf := Child{ID: "batch", IgnoresLoss: true}
+	for name, program := range map[string]Program{
+		"worker":            {Workers: []Worker{{Child: deaf}}},
+		"tree":              {Workers: []Worker{{Child: deaf, Tree: []highlander.Strategy{highlander.OneForAll}}}},
+		"job":               {Jobs: []Job{{Child: deaf, Every: time.Minute, Takes: 100 * second}}},
+		"job that is rerun": {Jobs: []Job{{Child: deaf, Every: time.Minute, Takes: 50 * second, Rerun: true}}},
+	} {
+		s := Story{
+			Program:  program,
+			Replicas: replicasOn("a"),
+			Events: []Event{
+				{After: 65 * second, Action: Join{"b", oldVersion}},
+				{After: 5 * second, Action: CutOff{For: 90 * second}},
+			},
+			Quiet: time.Minute,
+		}
+		t.Run(name, func(t *testing.T) {
+			playOn(t, servers, s, func(t *testing.T, j *Journal) { expectOverruns(t, j, 1) })
+		})
+	}
+}
+
+func TestOutageEndsNoProcessWhoseChildrenHarmNobody(t *testing.T) {
+	s := Story{
+		Program: Program{
+			Workers: []Worker{{Child: Child{ID: "mailer", StopTime: 4 * second}}},
+			Jobs:    []Job{{Child: Child{ID: "report", IgnoresLoss: true}, Every: 5 * time.Minute, Takes: 2 * time.Minute}},
+		},
+		Replicas: replicasOn("a", "b"),
+		Events:   []Event{{After: 310 * second, Action: Refuse{15 * second}}},
+		Quiet:    8 * time.Minute,
+	}
+	playOn(t, servers, s, func(t *testing.T, j *Journal) {
+		if runs := j.RunsOf("report"); len(runs) != 2 || !runs[0].LeaseLost {
+			t.Errorf("the job has %d runs, want one that outlasts its lease, and the next", len(runs))
+		}
+		expectOverruns(t, j, 0)
+	})
+}
