@@ -48,6 +48,9 @@ func main() {
 	counter := highlander.ServiceFunc(func(ctx context.Context) error { return serve(ctx, *private) })
 	one := highlander.Wrap(cluster, highlander.ChildSpec{ID: "counter", Meta: *private, Service: counter}, highlander.WithBackoff(30*time.Second))
 	err = one.Serve(ctx)
+	if errors.Is(err, highlander.ErrOverrun) {
+		log.Fatal(err) // at once, because the child is still running
+	}
 	closing, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	_ = server.Shutdown(closing) // before Close: requests still look for the next child
 	cancel()

@@ -89,13 +89,17 @@ func run(ctx context.Context, addr, adminAddr string) error {
 	admin.Handle("/readyz", ui.HealthOfSupervisor(workers))
 
 	// They stop in reverse order, so the probes are answered while a job finishes.
-	return highlander.Supervise(highlander.OneForOne,
+	err = highlander.Supervise(highlander.OneForOne,
 		highlander.Child{Name: "admin", Service: httpService(adminAddr, admin)},
 		workers,
 		// Without Backoff, a restart of the database would end every replica.
 		highlander.Child{Name: "bestseller", Service: highlander.ServiceFunc(shop.trackBestseller), Backoff: 10 * time.Second},
 		highlander.Child{Name: "web", Service: httpService(addr, public)},
 	).Serve(ctx)
+	if errors.Is(err, highlander.ErrOverrun) {
+		log.Fatal(err) //nolint:gocritic // closing the database would wait for the child that has overrun
+	}
+	return err
 }
 
 // httpService serves HTTP until its context ends, and then gives requests time to finish.
