@@ -26,8 +26,8 @@ Make one key, copy it to each host, and use this URL:
   (umask 077; head -c 32 /dev/urandom | base64 > app.key)
   gossip://:7946?join=h1,h2,h3&key-file=app.key&quorum=2&ports=8
 
-If the cluster runs a crontab, add &state=DIR, with a folder that each host has on
-its own disk. Jobs then keep their records when all hosts restart.
+If a crontab runs in containers, add &state=DIR, with a volume for each host. Jobs
+then keep their records when all hosts restart.
 
 Quote the URL in a shell, which would otherwise cut it at the first &. A TIME is
 written as in 250ms, 12s or 5m. In a user name or password, write %2F for /, %3F
@@ -106,7 +106,8 @@ waits for 30s.
                       needs its own; with ports, each id or Go program gets a
                       subfolder. By default, the highlander command uses a
                       subfolder of $STATE_DIRECTORY if that is set, as under
-                      systemd. Otherwise the state is kept only in memory.
+                      systemd. Otherwise cron uses a folder in $XDG_STATE_HOME or
+                      ~/.local/state, and other nodes use only memory.
   expect=N            In a cluster without a quorum, start no child until N
                       nodes are present, including this node. By default, a node
                       that finds no running cluster waits for 4s.

@@ -70,7 +70,7 @@ stop signal. A second SIGINT or SIGTERM kills them.
 			flags.logJobs(cfg.Log)
 			if cfg.Cluster.InMemory() {
 				cfg.Log.Warn("this node has no state folder: a restart of all nodes forgets the record of the jobs, with pauses and missed ticks",
-					"remedy", "add state=DIR to the gossip:// URL")
+					"remedy", "add state=DIR to the gossip:// URL, with a folder on a disk or volume that lasts")
 			}
 			if os.Geteuid() == 0 && cfg.Cluster.IsOpenToHost() {
 				cfg.Log.Warn("the cluster has no key: any user of this host can start and pause root's jobs, and read their output",

@@ -90,6 +90,9 @@ func (f *nodeFlags) withNode(cmd *cobra.Command, serve func(node.Config) error) 
 
 	cluster.SetDefaultPatience(node.DefaultPatience, node.DefaultQuorumPatience)
 	cluster.ChooseStateFolder(os.Getenv(stateEnv), cmp.Or(f.id, f.stateName))
+	if cmd.Name() == "cron" { // a restart must not resume a paused job
+		cluster.UseDefaultStateFolder()
+	}
 	cfg.Cluster = cluster
 	return serve(cfg)
 }

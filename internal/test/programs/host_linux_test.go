@@ -93,7 +93,7 @@ func (h *host) start(args ...string) *process {
 	cmd.Dir, cmd.Stdout, cmd.Stderr = h.dir, stdout, stderr
 	cmd.Env = []string{
 		"PATH=" + bin + ":/usr/sbin:/usr/bin", "HOME=" + h.dir, "CGROUP=" + h.cgroup, "HIGHLANDER_CLUSTER=" + h.cluster,
-		"CLASSPATH=" + bin, "JAVA_TOOL_OPTIONS=-XX:-UsePerfData", // or Java leaves files in /tmp
+		"XDG_STATE_HOME=" + os.DevNull, "CLASSPATH=" + bin, "JAVA_TOOL_OPTIONS=-XX:-UsePerfData", // or Java leaves files in /tmp
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	must(h.t, cmd.Start())

@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -90,6 +91,35 @@ func TestCrontabForgetsNothingWhenItsOnlyNodeIsKilled(t *testing.T) {
 	unnamed := inUnit(t, dir, "run", "--id", "shop", "--cluster", alone, "--", "true")
 	unnamed.exits(0)
 	unnamed.stderr.has("another process uses the state folder")
+}
+
+func TestPauseSurvivesARestartByDefault(t *testing.T) {
+	suite.NeedCI(t)
+	t.Parallel()
+	d, home := deployEmbedded(t), t.TempDir()
+	if kind, _ := exec.Command("stat", "-f", "-c", "%T", home).Output(); slices.Contains([]string{"tmpfs\n", "overlayfs\n"}, string(kind)) {
+		t.Skip("the temporary directory is not on a disk")
+	}
+	startNode := func() *process {
+		p := prepare(t, "cron", "--cluster", d.url("a"), "--id", "report", "--schedule", "0 0 29 2 *", "--", "true")
+		p.cmd.Env = append(p.cmd.Env, "XDG_STATE_HOME=", "HOME="+home)
+		p.start()
+		return p
+	}
+
+	first := startNode()
+	d.awaitJobs("a", 1, "the job", anyJob)
+	command(t, "cron", "pause", "report", "--cluster", d.url("a"))
+	first.signal(os.Kill)
+	first.exits(-1)
+
+	startNode()
+	awaitOutput(t, []string{"status", "--cluster", d.url("a")}, 0, "report: paused")
+	info, err := os.Stat(filepath.Join(home, ".local", "state", "highlander"))
+	must(t, err)
+	if info.Mode().Perm() != 0o700 {
+		t.Errorf("the folder has the mode %v", info.Mode())
+	}
 }
 
 func TestCronSaysThatARestartForgetsWithoutAFolder(t *testing.T) {

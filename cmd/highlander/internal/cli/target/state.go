@@ -29,13 +29,16 @@ func (c *Cluster) ChooseStateFolder(dirs, name string) {
 }
 
 // folderName returns the subfolder of a name. It must never change, or nodes would lose their state.
-func folderName(name string) string {
+func folderName(name string) string { return "highlander-" + escapeName(name) }
+
+// escapeName returns a file name that differs for each name.
+func escapeName(name string) string {
 	escaped := url.QueryEscape(name)
 	if len(escaped) > maxFolderName {
 		hash := sha256.Sum256([]byte(name))
 		escaped = fmt.Sprintf("%s-%x", escaped[:maxFolderName], hash[:8])
 	}
-	return "highlander-" + escaped
+	return escaped
 }
 
 // InMemory reports whether this node would keep its records only in memory.

@@ -1,0 +1,73 @@
+package target
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"highlander/gossip"
+)
+
+// storage says whether this process can keep a state folder in a directory.
+type storage int
+
+const (
+	unusable storage = iota // another user owns it, it is read-only, or it would not last
+	local
+	shared // other hosts may have the same directory
+)
+
+// UseDefaultStateFolder gives an embedded node that has no folder yet a folder in the user's state
+// directory. If there is no place where the folder would last, the node stays [Cluster.InMemory].
+//
+// All nodes of a cluster on one host get the same folder, whatever their ids and names. One of them
+// writes it, and the others take it over in turn. With a folder each, the first node to restart
+// would wait for the folders of the others.
+func (c *Cluster) UseDefaultStateFolder() { c.useDefaultStateFolder(storageOf) }
+
+func (c *Cluster) useDefaultStateFolder(storageOf func(dir string) storage) {
+	base := stateHome()
+	hasRandomPort := strings.HasSuffix(c.gossip.Bind, ":0") // nothing identifies its cluster
+	if !c.InMemory() || base == "" || hasRandomPort {
+		return
+	}
+
+	// The name must never change. It omits join, the quorum and the key, which change in the life of a cluster.
+	name := cmp.Or(c.gossip.Label, gossip.DefaultLabel) + "_" + strings.ReplaceAll(cmp.Or(c.gossip.Bind, "local"), ":", "-")
+	dir := filepath.Join(base, "highlander")
+	switch storageOf(nearestExisting(dir)) {
+	case unusable:
+		return
+	case shared: // only here, because a laptop or a container with a volume changes its host name
+		host, _ := os.Hostname() // without one, the hosts share a folder like the nodes of one host
+		dir = filepath.Join(dir, escapeName(host))
+	case local:
+	}
+	c.gossip.State, c.gossip.StateOptional = filepath.Join(dir, escapeName(name)), true
+}
+
+// stateHome returns the user's state directory by the XDG rules, or "" if the user has none. The
+// directory need not exist, but a home must, or root would create one such as /nonexistent.
+func stateHome() string {
+	if dir := os.Getenv("XDG_STATE_HOME"); filepath.IsAbs(dir) {
+		return dir
+	}
+	home := os.Getenv("HOME")
+	if _, err := os.Stat(home); err != nil || !filepath.IsAbs(home) {
+		return ""
+	}
+	return filepath.Join(home, ".local", "state")
+}
+
+// nearestExisting returns an absolute path, or its nearest parent that is not missing.
+func nearestExisting(path string) string {
+	for {
+		if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) || path == filepath.Dir(path) {
+			return path
+		}
+		path = filepath.Dir(path)
+	}
+}

@@ -1,0 +1,116 @@
+//go:build unix
+
+package target
+
+import (
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"highlander/internal/test/suite"
+)
+
+// defaultFolder returns the folder of a cron node, given the value of $STATE_DIRECTORY.
+func defaultFolder(t *testing.T, url, stateDirectory string, storageOf func(string) storage) string {
+	t.Helper()
+	c, err := Parse("--cluster", url, suite.Logger())
+	suite.Must(t, err)
+	c.ChooseStateFolder(stateDirectory, "shop")
+	c.useDefaultStateFolder(storageOf)
+	if c.gossip.State != "" && c.gossip.StateOptional == strings.Contains(url, "state=") {
+		t.Errorf("%s: the folder is optional: %t", url, c.gossip.StateOptional)
+	}
+	return c.gossip.State
+}
+
+func onDisk(string) storage { return local }
+
+func TestDefaultFolderIsNamedAfterTheLabelAndTheAddress(t *testing.T) {
+	t.Setenv("XDG_STATE_HOME", "/state")
+	for url, want := range map[string]string{
+		"gossip://":                    "/state/highlander/highlander_local",
+		"gossip://?name=cron-1":        "/state/highlander/highlander_local",
+		"gossip://?label=../a":         "/state/highlander/..%2Fa_local",
+		"gossip://localhost":           "/state/highlander/highlander_127.0.0.1-7946",
+		"gossip://:7960?insecure=true": "/state/highlander/highlander_0.0.0.0-7960",
+		"gossip://:7960?insecure=true&join=h1,h2,h3&quorum=2&ports=8": "/state/highlander/highlander_0.0.0.0-7960",
+		"gossip://127.0.0.1:0": "",
+		"gossip://?state=own":  "own",
+		"redis://localhost":    "",
+	} {
+		if got := defaultFolder(t, url, "", onDisk); got != want {
+			t.Errorf("%s: the folder is %q, want %q", url, got, want)
+		}
+	}
+	if got := defaultFolder(t, "gossip://", "/lib", onDisk); got != "/lib/highlander-shop" {
+		t.Errorf("with $STATE_DIRECTORY, the folder is %q", got)
+	}
+}
+
+func TestHostsThatShareAHomeHaveADefaultFolderEach(t *testing.T) {
+	t.Setenv("XDG_STATE_HOME", "/state")
+	host, err := os.Hostname()
+	suite.Must(t, err)
+	got := defaultFolder(t, "gossip://", "", func(string) storage { return shared })
+	if want := "/state/highlander/" + host + "/highlander_local"; got != want {
+		t.Errorf("the folder is %q, want %q", got, want)
+	}
+}
+
+func TestDefaultFolderNeedsAHome(t *testing.T) {
+	home := t.TempDir()
+	for _, test := range []struct{ stateHome, home, want string }{
+		{"", home, home + "/.local/state/highlander/highlander_local"},
+		{"relative", home, home + "/.local/state/highlander/highlander_local"},
+		{"", "", ""},
+		{"", ".", ""},
+		{"", home + "/nonexistent", ""},
+	} {
+		t.Setenv("XDG_STATE_HOME", test.stateHome)
+		t.Setenv("HOME", test.home)
+		got := defaultFolder(t, "gossip://", "", func(dir string) storage {
+			if dir != home {
+				t.Errorf("%+v: %s is examined", test, dir)
+			}
+			return local
+		})
+		if got != test.want {
+			t.Errorf("%+v: the folder is %q", test, got)
+		}
+	}
+}
+
+func TestTestsHaveNoDefaultFolder(t *testing.T) {
+	if got := defaultFolder(t, "gossip://", "", storageOf); got != "" {
+		t.Errorf("the folder is %q", got)
+	}
+}
+
+func TestDirectoryOfAnotherUserOrReadOnlyIsUnusable(t *testing.T) {
+	dir := t.TempDir()
+	if os.Geteuid() == 0 {
+		suite.Must(t, os.Chown(dir, 65534, 65534))
+	} else {
+		suite.Must(t, os.Chmod(dir, 0o500))
+	}
+	if got := storageOf(dir); got != unusable {
+		t.Errorf("the storage is %d", got)
+	}
+}
+
+func TestDirectoryInMemoryIsUnusable(t *testing.T) {
+	mounts, _ := os.ReadFile("/proc/self/mounts")
+	if runtime.GOOS != "linux" || !strings.Contains(string(mounts), " /dev/shm tmpfs ") {
+		t.Skip("/dev/shm is not a tmpfs")
+	}
+	dir, err := os.MkdirTemp("/dev/shm", "highlander-test-")
+	suite.Must(t, err)
+	defer func() { suite.Must(t, os.RemoveAll(dir)) }()
+
+	t.Setenv("XDG_STATE_HOME", filepath.Join(dir, "state"))
+	if got := defaultFolder(t, "gossip://", "", storageOf); got != "" {
+		t.Errorf("the folder is %q", got)
+	}
+}

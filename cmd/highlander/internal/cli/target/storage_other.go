@@ -1,0 +1,5 @@
+//go:build unix && !linux
+
+package target
+
+func fileSystemOf(string) storage { return local }

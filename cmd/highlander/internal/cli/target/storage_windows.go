@@ -1,0 +1,3 @@
+package target
+
+func storageOf(string) storage { return unusable } // cron does not run on Windows
