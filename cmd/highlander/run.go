@@ -17,6 +17,7 @@ import (
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/internal/hooks"
+	"highlander/internal/ops/problems"
 	"highlander/internal/ops/rollout"
 )
 
@@ -120,6 +121,10 @@ func (f *runFlags) run(cmd *cobra.Command, args []string) error {
 	isWorker := f.Restart == node.RestartAlways || cmd.Name() == "serve" && !f.HoldWhenDone
 	if isWorker {
 		f.refuse(daemonclient.CheckWorker(args))
+	}
+	f.Work = problems.Command
+	if cmd.Name() == "serve" || f.Restart == node.RestartAlways { // two ways to run a worker
+		f.Work = problems.Worker
 	}
 	return f.withNode(cmd, func(cfg node.Config) error {
 		if isWorker || f.HoldWhenDone {

@@ -416,3 +416,41 @@ func TestMissingRecordsAreReportedAsAnOutage(t *testing.T) {
 		expectTexts(t, sent, "mailer: cluster does not answer", "mailer: cluster answers again")
 	})
 }
+
+func TestTwoProgramsWithOneIDSendOneMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster, calls := highlandertest.New(), make(chan Message, 10)
+		to := Receivers{Send: func(Message) {}, Notify: func(m Message) error { calls <- m; return nil }}
+		start := func(host string, work problems.Work, p Program) (stop func()) {
+			c := cluster.Node(host)
+			work.Publish(c, "shop")
+			var running sync.WaitGroup
+			ctx, cancel := context.WithCancel(t.Context())
+			running.Go(func() { _, _ = c.Acquire(ctx, "shop", highlander.AcquireOptions{}) }) // a standby waits until ctx ends
+			running.Go(func() { NewWatcher(c, p, to).Run(ctx) })
+			running.Go(func() { WatchCluster(ctx, c, to) })
+			synctest.Wait()
+			return func() {
+				cancel()
+				running.Wait()
+				suite.Must(t, c.Close())
+			}
+		}
+		expectAfter := func(wait time.Duration, want ...string) {
+			t.Helper()
+			time.Sleep(wait)
+			var got []Message
+			for len(calls) > 0 {
+				got = append(got, <-calls)
+			}
+			expectTexts(t, got, want...)
+		}
+
+		defer start("a", problems.Worker, Program{IDs: []string{"shop"}})()
+		stop := start("b", problems.Crontab, OfCrontab("shop", []jobset.Job{{}}))
+		expectAfter(10 * time.Minute)
+		expectAfter(time.Hour, "shop: id is shared")
+		stop()
+		expectAfter(time.Minute, "shop: recovered")
+	})
+}

@@ -56,6 +56,7 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 	cluster := clusterStateOf(report)
 	a.copies = copiesIn(report)
 	revisions := revisionStatesIn(report)
+	work := nodesByWorkIn(report.Members)
 	checks := failedChecksIn(report.Members)
 	// The runs that queued jobs wait for are listed only on demand, because that decodes the checkpoints of all
 	// jobs again.
@@ -81,7 +82,7 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 		if isHeldBack && checks.failsOnHolder(crontabs[cronline.OriginOf(id.Checkpoint).Crontab]) {
 			continue // the crontab's own problem already explains the delay
 		}
-		ofNodes := moreUrgent(a.copies.problemOf(*id), revisions.problemOf(*id, now))
+		ofNodes := moreUrgent(work.problemOf(id.ID, now), moreUrgent(a.copies.problemOf(*id), revisions.problemOf(*id, now)))
 		if p := cluster.explain(*id, checks.explain(*id, moreUrgent(own, ofNodes))); p.Kind != "" {
 			p.Subject, p.Count, p.Severity = id.ID, 1, p.Kind.severity()
 			origin := cronline.OriginOf(id.Checkpoint)

@@ -33,7 +33,7 @@ func TestCopiesOfACrontab(t *testing.T) {
 	}{
 		"alike":           {members: members{on("a#1", old), on("b#1", old)}},
 		"another crontab": {members: members{on("a#1", jobset.Copy{Name: "mail", Jobs: 1}), on("b#1", old), on("c#1", unnamed)}},
-		"without a hint": {members: members{{Node: "a#1"}, on("b#1", old)}},
+		"without a hint":  {members: members{{Node: "a#1"}, on("b#1", old)}},
 		"unknown hint":    {members: members{{Node: "a#1", Hint: "jobs=0&%"}, on("b#1", old)}},
 		"silent node":     {members: members{on("b#1", old), silent}},
 		"one host edited": {members: members{on("a#1", old), on("b#1", edited), on("c#1", old)}, want: []string{

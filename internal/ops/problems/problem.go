@@ -23,6 +23,7 @@ const (
 	RanTwice     Kind = "ran twice"
 	NoStandby    Kind = "no standby"
 	BadRevision  Kind = "bad revision"
+	SharedID     Kind = "id is shared"
 
 	// Problems of an id whose holders keep losing its lease.
 	InterruptedOften Kind = "keeps being interrupted"
@@ -64,7 +65,7 @@ const (
 // These lists determine the severity and the urgency of each kind, the most urgent first. Every Kind above must
 // be in one of them, because summarize drops a problem whose kind is not listed.
 var (
-	errorKinds   = []Kind{NoHolder, HolderSilent, CrashLoop, Stuck, Failed, InterruptedOften, Overdue, ClockAhead, RunHangs, RunFailed, TickMissed}
+	errorKinds   = []Kind{NoHolder, HolderSilent, CrashLoop, Stuck, Failed, InterruptedOften, Overdue, ClockAhead, RunHangs, RunFailed, TickMissed, SharedID}
 	warningKinds = []Kind{
 		WorkPaused, RidingOut, Unreachable, RanTwice, HeldTwice, ClosedPort, UnsafeQuorum, NoSpareHost, BadFolder, NotifyFails,
 		BadRevision, RunSlow, LongQueued, SkipsTicks, Unsteady, Paused, BadCrontab, EmptyCrontab, CopiesDiffer, StaleCrontab, Interrupted, NoStandby,

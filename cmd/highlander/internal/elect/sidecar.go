@@ -15,6 +15,7 @@ import (
 	"highlander/cmd/highlander/internal/node"
 	"highlander/internal/base/retry"
 	"highlander/internal/ops/alarm"
+	"highlander/internal/ops/problems"
 	"highlander/metrics"
 	"highlander/ui"
 )
@@ -125,6 +126,7 @@ func (s *sidecar) serve(ctx context.Context) error {
 	}
 	defer checks.Close()
 	checks.RequireHealth()
+	problems.Election.Publish(cluster, s.cfg.ID)
 
 	alarms := s.node.NewAlarm(context.WithoutCancel(ctx))
 	defer alarms.Close()

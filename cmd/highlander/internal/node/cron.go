@@ -25,6 +25,7 @@ import (
 	"highlander/internal/crontab/jobset"
 	"highlander/internal/hooks"
 	"highlander/internal/ops/alarm"
+	"highlander/internal/ops/problems"
 	"highlander/metrics"
 	"highlander/ui"
 )
@@ -163,6 +164,12 @@ func (n *cronNode) serve(ctx context.Context) error {
 			n.node.SetPages(ui.HealthOfAll(singletons...), own...)
 		},
 	})
+	switch { // a crontab without a name has no single id
+	case n.cfg.Crontab == nil:
+		problems.SingleJob.Publish(cluster, n.cfg.ID)
+	case name != "":
+		problems.Crontab.Publish(cluster, name)
+	}
 	n.update(n.cfg.Jobs)
 	n.node.WatchCluster(func() string { return fmt.Sprintf("scheduled jobs: %d", n.jobCount.Load()) })
 

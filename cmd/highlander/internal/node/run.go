@@ -20,6 +20,7 @@ import (
 	"highlander/internal/base/safeerr"
 	"highlander/internal/hooks"
 	"highlander/internal/ops/alarm"
+	"highlander/internal/ops/problems"
 	"highlander/internal/ops/rollout"
 	"highlander/metrics"
 	"highlander/ui"
@@ -42,6 +43,7 @@ const (
 // RunConfig says what [Run] runs, and when. The help of "highlander serve" describes the fields.
 type RunConfig struct {
 	ID      string
+	Work    problems.Work
 	Command guard.Command
 
 	Restart      RestartPolicy
@@ -231,6 +233,7 @@ func (r *runner) serve(ctx, aborting context.Context) error {
 		return err
 	}
 	defer checks.Close()
+	r.cfg.Work.Publish(cluster, r.cfg.ID)
 	r.startTrial(cluster, service, checks)
 	r.health = checks.Health()
 

@@ -1,0 +1,41 @@
+package problems
+
+import (
+	"testing"
+	"time"
+
+	"highlander"
+)
+
+func TestTwoKindsOfWorkUnderOneIDAreAnErrorAfterADeploysTime(t *testing.T) {
+	node := func(name string, work Work, id string, age time.Duration) highlander.Member {
+		return highlander.Member{Node: name, Since: night.Add(-age), Hint: string(work.hint(id))}
+	}
+	silent := node("c#1", Crontab, "shop", time.Hour)
+	silent.SilentSince = night
+	both := "shop: id is shared since " + Time(night.Add(-deployTime)) + ", by crontab (b, c) and serve (a); only one runs, so give each its own --id"
+
+	for name, test := range map[string]struct {
+		others []highlander.Member
+		want   string
+	}{
+		"two kinds":           {[]highlander.Member{node("b#1", Crontab, "shop", 0), node("c#1", Crontab, "shop", deployTime)}, both},
+		"one kind":            {others: []highlander.Member{node("b#1", Worker, "shop", time.Hour)}},
+		"two ids":             {others: []highlander.Member{node("b#1", Crontab, "billing", time.Hour)}},
+		"a rolling deploy":    {others: []highlander.Member{node("b#1", Crontab, "shop", deployTime-time.Second)}},
+		"a silent node":       {others: []highlander.Member{silent}},
+		"a node with no hint": {others: []highlander.Member{{Node: "b#1", Since: night.Add(-time.Hour)}}},
+	} {
+		report := highlander.Report{
+			Members: append(test.others, node("a#1", Worker, "shop", time.Hour)),
+			IDs:     []highlander.IDStatus{{ID: "shop", State: highlander.IDRunning, Holder: highlander.Holder{Node: "a#1", Next: "b#1"}}},
+		}
+		var got string
+		if p, _ := Assess(report, night).ProblemOf("shop"); p.Severity == Error {
+			got = p.String()
+		}
+		if got != test.want {
+			t.Errorf("%s: the error is %q, want %q", name, got, test.want)
+		}
+	}
+}
