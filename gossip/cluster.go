@@ -99,6 +99,8 @@ const aloneAfter = 4 * time.Second
 // for Config.Patience each time. Join does not return while it finds a node of a newer, incompatible
 // release, or one whose messages it cannot parse.
 //
+// If another process uses the state folder, Join waits up to 30 seconds for that process to join or end.
+//
 // In a running cluster, Join also waits for a copy of the checkpoints, for 2 seconds at most.
 //
 // Join fails if the configuration is bad, the address cannot be bound, the state folder cannot be
@@ -219,6 +221,9 @@ func (c *Cluster) waitForOthers(ctx context.Context) error {
 		found := s.seen >= want // who was there may have stopped already
 		if want == 0 {
 			found = alone || slices.ContainsFunc(s.runningPeers, c.isMember)
+		}
+		if seesOthers := c.cfg.local || c.cfg.aloneAfter >= 0; seesOthers && c.folder.awaitsOwner(s) {
+			found = false
 		}
 		incompatible := c.incompatible.recent()
 		switch {

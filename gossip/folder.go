@@ -67,7 +67,7 @@ func openStateFolder(cfg Config, log *slog.Logger, warning *sharedText) (*stateF
 		}
 	case isLocked && (cfg.StateOptional || cfg.sharesPorts()):
 		log.Info("another process uses the state folder; this node takes it over when that process ends", "folder", cfg.State)
-		f.takeover = &folderTakeover{locked: locked}
+		f.takeover = &folderTakeover{locked: locked, since: time.Now()}
 	case cfg.StateOptional:
 		f.warnUnusable(err)
 		return nil, nil

@@ -56,6 +56,27 @@ func TestSaveWaitsUntilTheFolderIsTakenOver(t *testing.T) {
 	recordFile(t, a.cfg.State, "id")
 }
 
+// The lock stands for a process that has started at the same time, and is still reading the folder.
+func TestNodeDoesNotStartAClusterWithoutTheRecordsOfALockedFolder(t *testing.T) {
+	t.Parallel()
+	_, a := hostWithFolder(t)
+	first := a.start()
+	suite.Must(t, saveTo(t, acquire(t, first, "id"), "paused"))
+	suite.Must(t, first.Close())
+	lock, err := filelock.Try(filepath.Join(a.cfg.State, "highlander.lock"), os.O_CREATE, 0)
+	suite.Must(t, err)
+
+	a.cfg.Expect = 1
+	joined := a.begin(a.cfg, a.listen())
+	select {
+	case <-joined:
+		t.Fatal("Join has returned while the folder was locked")
+	case <-time.After(time.Second):
+	}
+	lock.Release()
+	loadsFrom(t, acquire(t, <-joined, "id"), "paused")
+}
+
 // The test also stands for a frozen owner of the lock, which has the same effect but would need a second
 // process.
 func TestOwnerThatCannotWriteDelaysOnlyOneSave(t *testing.T) {

@@ -70,6 +70,6 @@ func TestNodeWithoutItsFolderIsReported(t *testing.T) {
 	w, dir := newFolderWorld(t), t.TempDir()
 	w.config.StateOptional = true
 	w.joinWith(dir, "stranger")
-	first := w.joinWith(t.TempDir(), "a")
-	awaitWarning(t, first, w.joinWith(dir, "b", first), dir+": a running process uses it")
+	first := w.joinWith(dir, "a") // it looks for no other node, and so does not wait for the stranger
+	awaitWarning(t, w.joinWith(t.TempDir(), "b", first), first, dir+": a running process uses it")
 }
