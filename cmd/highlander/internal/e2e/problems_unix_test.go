@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -175,4 +176,33 @@ func TestOutageOfTheServerIsNamedAsTheCause(t *testing.T) {
 		return false
 	})
 	d.awaitStatus("b", 0, "could not reach the server")
+}
+
+// Package problems has the rule for two kinds, which takes ten minutes.
+func TestNodesPublishTheirKindOfWork(t *testing.T) {
+	suite.NeedCI(t)
+	t.Parallel()
+	d := deployEmbedded(t)
+	for i, node := range []struct {
+		want string
+		args []string
+	}{
+		{"serve", []string{"serve", "--", "sleep", "600"}},
+		{"serve", []string{"run", "--restart", "always", "--", "true"}},
+		{"run", []string{"run", "--", "true"}},
+		{"elect", []string{"elect", "--http", "127.0.0.1:0"}},
+		{"cron-job", []string{"cron", "--schedule", "@daily", "--", "true"}},
+		{"crontab", []string{"cron", "--file", writeFile(t, "crontab", "@daily true\n", 0o600)}},
+	} {
+		host := fmt.Sprint("h", i)
+		start(t, slices.Insert(node.args, 1, "--id", "shop", "--cluster", d.url(host))...)
+		d.awaitID(host, "a holder", func(id highlander.IDStatus) bool { return id.Holder.Node != "" })
+		eventually(t, func() error {
+			report, err := d.inspect(host)
+			if err != nil || len(report.Members) <= i || !strings.Contains(report.Members[i].Hint, "work="+node.want+"&for=8d9001d32c6a703d") {
+				return fmt.Errorf("after %q, the members are %+v, error %v", node.args, report.Members, err)
+			}
+			return nil
+		})
+	}
 }
