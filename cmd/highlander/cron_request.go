@@ -60,7 +60,7 @@ If ID is the name of a crontab, all of its jobs are paused, including jobs that
 are added later.`,
 		send: (*cron.Client).Pause,
 		done: "is paused",
-		ifForgotten: "the cluster reports no working state folder, and without one a restart of all nodes forgets the pause; " +
+		ifForgotten: "the cluster lacks state folders that work and last, and without them a restart of all nodes forgets the pause; " +
 			"check that each node has state=DIR in its gossip:// URL, and room on that disk",
 	}, {
 		name:  "resume",

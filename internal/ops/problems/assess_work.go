@@ -43,7 +43,8 @@ func sumOf(id string) string {
 	return fmt.Sprintf("%x", sum[:8])
 }
 
-// nodesByWork has the responding nodes that publish their work, by the sumOf their id and by kind.
+// nodesByWork has the responding nodes that publish their work, by the sumOf their id and by kind. It has
+// only the ids with several kinds.
 type nodesByWork map[string]map[Work][]highlander.Member
 
 func nodesByWorkIn(members []highlander.Member) nodesByWork {
@@ -59,14 +60,18 @@ func nodesByWorkIn(members []highlander.Member) nodesByWork {
 		}
 		all[sum][work] = append(all[sum][work], m)
 	}
+	maps.DeleteFunc(all, func(_ string, kinds map[Work][]highlander.Member) bool { return len(kinds) < 2 })
 	return all
 }
 
 // problemOf returns an error if two nodes with different kinds of work for the id have both been members for
 // deployTime, and otherwise the zero value.
 func (all nodesByWork) problemOf(id string, now time.Time) Problem {
+	if len(all) == 0 { // spares hashing every id
+		return Problem{}
+	}
 	kinds := all[sumOf(id)]
-	if len(kinds) < 2 {
+	if kinds == nil {
 		return Problem{}
 	}
 

@@ -4,8 +4,8 @@ package e2e
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -68,7 +68,7 @@ func TestCrontabForgetsNothingWhenItsOnlyNodeIsKilled(t *testing.T) {
 	pause.exits(0)
 	first.signal(os.Kill)
 	first.exits(-1)
-	if said := pause.stderr.all(); said != "" || first.stderr.count("no state folder") > 0 {
+	if said := pause.stderr.all(); said != "" || first.stderr.count("no lasting state folder") > 0 {
 		t.Errorf("pause says %q, or the node warns of a missing folder", said)
 	}
 
@@ -96,10 +96,23 @@ func TestCrontabForgetsNothingWhenItsOnlyNodeIsKilled(t *testing.T) {
 func TestPauseSurvivesARestartByDefault(t *testing.T) {
 	suite.NeedCI(t)
 	t.Parallel()
-	d, home := deployEmbedded(t), t.TempDir()
-	if kind, _ := exec.Command("stat", "-f", "-c", "%T", home).Output(); slices.Contains([]string{"tmpfs\n", "overlayfs\n"}, string(kind)) {
-		t.Skip("the temporary directory is not on a disk")
+	t.Run("in the temporary directory", func(t *testing.T) { pauseAndRestart(t, t.TempDir()) })
+	if runtime.GOOS == "linux" {
+		t.Run("in memory, with a warning", func(t *testing.T) {
+			home, err := os.MkdirTemp("/dev/shm", "highlander-test-")
+			must(t, err)
+			t.Cleanup(func() { _ = os.RemoveAll(home) })
+			if said := pauseAndRestart(t, home); !strings.Contains(said, "forgets the pause") {
+				t.Errorf("cron pause says %q", said)
+			}
+		})
 	}
+}
+
+// pauseAndRestart returns what "cron pause" has written to standard error.
+func pauseAndRestart(t *testing.T, home string) string {
+	t.Parallel()
+	d := deployEmbedded(t)
 	startNode := func() *process {
 		p := prepare(t, "cron", "--cluster", d.url("a"), "--id", "report", "--schedule", "0 0 29 2 *", "--", "true")
 		p.cmd.Env = append(p.cmd.Env, "XDG_STATE_HOME=", "HOME="+home)
@@ -109,7 +122,7 @@ func TestPauseSurvivesARestartByDefault(t *testing.T) {
 
 	first := startNode()
 	d.awaitJobs("a", 1, "the job", anyJob)
-	command(t, "cron", "pause", "report", "--cluster", d.url("a"))
+	_, _, said := execute(t, "cron", "pause", "report", "--cluster", d.url("a"))
 	first.signal(os.Kill)
 	first.exits(-1)
 
@@ -120,6 +133,7 @@ func TestPauseSurvivesARestartByDefault(t *testing.T) {
 	if info.Mode().Perm() != 0o700 {
 		t.Errorf("the folder has the mode %v", info.Mode())
 	}
+	return said
 }
 
 func TestCronSaysThatARestartForgetsWithoutAFolder(t *testing.T) {

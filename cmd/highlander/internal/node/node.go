@@ -55,7 +55,7 @@ type Cluster interface {
 	Expect() int
 	HasQuorum() bool
 	Patience() time.Duration
-	InMemory() bool
+	MayForget() bool
 	IsOpenToHost() bool
 }
 

@@ -6,6 +6,10 @@ import (
 	"fmt"
 	"net/url"
 	"path/filepath"
+	"slices"
+	"strings"
+
+	"highlander"
 
 	"highlander/gossip"
 )
@@ -41,15 +45,25 @@ func escapeName(name string) string {
 	return escaped
 }
 
-// InMemory reports whether this node would keep its records only in memory.
-func (c *Cluster) InMemory() bool { return c.server == nil && c.gossip.State == "" }
+// MayForget reports whether this node would keep its records only in memory, or in a folder that may not last.
+func (c *Cluster) MayForget() bool {
+	return c.server == nil && (c.gossip.State == "" || c.hasTemporaryState)
+}
 
-// ForgetsAtRestart reports whether the running cluster keeps its records only in memory. It asks
-// the nodes, whose folders need not be in this URL. If they do not answer, it reports false.
+// temporaryStateHint is in the hint of a node whose state folder may not last.
+const temporaryStateHint = "state=temporary"
+
+// ForgetsAtRestart reports whether the running cluster keeps its records only in memory, or relies on a
+// folder that may not last. It asks the nodes, whose folders need not be in this URL. If they do not answer, it
+// reports false.
 func (c *Cluster) ForgetsAtRestart(ctx context.Context) bool {
 	if c.server != nil {
 		return false
 	}
 	seen, err := query(ctx, c, queryTimeout, func(ctx context.Context) (gossip.View, error) { return gossip.Look(ctx, c.gossip) })
-	return err == nil && !seen.Durable
+	if err != nil || !seen.Durable {
+		return err == nil
+	}
+	report, _ := c.Inspect(ctx) // it is empty after an error
+	return slices.ContainsFunc(report.Members, func(m highlander.Member) bool { return strings.Contains(m.Hint, temporaryStateHint) })
 }

@@ -15,13 +15,14 @@ import (
 type storage int
 
 const (
-	unusable storage = iota // another user owns it, it is read-only, or it would not last
+	unusable storage = iota // another user owns it, or it is read-only
 	local
-	shared // other hosts may have the same directory
+	shared    // other hosts may have the same directory
+	temporary // not known to last, as the root of a container; it may also be shared
 )
 
 // UseDefaultStateFolder gives an embedded node that has no folder yet a folder in the user's state
-// directory. If there is no place where the folder would last, the node stays [Cluster.InMemory].
+// directory, if the user has one. Even in a container, the folder survives a restart of the process.
 //
 // All nodes of a cluster on one host get the same folder, whatever their ids and names. One of them
 // writes it, and the others take it over in turn. With a folder each, the first node to restart
@@ -31,22 +32,24 @@ func (c *Cluster) UseDefaultStateFolder() { c.useDefaultStateFolder(storageOf) }
 func (c *Cluster) useDefaultStateFolder(storageOf func(dir string) storage) {
 	base := stateHome()
 	hasRandomPort := strings.HasSuffix(c.gossip.Bind, ":0") // nothing identifies its cluster
-	if !c.InMemory() || base == "" || hasRandomPort {
+	if c.server != nil || c.gossip.State != "" || base == "" || hasRandomPort {
 		return
 	}
 
 	// The name must never change. It omits join, the quorum and the key, which change in the life of a cluster.
 	name := cmp.Or(c.gossip.Label, gossip.DefaultLabel) + "_" + strings.ReplaceAll(cmp.Or(c.gossip.Bind, "local"), ":", "-")
 	dir := filepath.Join(base, "highlander")
-	switch storageOf(nearestExisting(dir)) {
+	kind := storageOf(nearestExisting(dir))
+	switch kind {
 	case unusable:
 		return
-	case shared: // only here, because a laptop or a container with a volume changes its host name
+	case shared, temporary: // only here, because a laptop or a container with a volume changes its host name
 		host, _ := os.Hostname() // without one, the hosts share a folder like the nodes of one host
 		dir = filepath.Join(dir, escapeName(host))
 	case local:
 	}
 	c.gossip.State, c.gossip.StateOptional = filepath.Join(dir, escapeName(name)), true
+	c.hasTemporaryState = kind == temporary
 }
 
 // stateHome returns the user's state directory by the XDG rules, or "" if the user has none. The

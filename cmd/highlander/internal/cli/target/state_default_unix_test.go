@@ -100,7 +100,7 @@ func TestDirectoryOfAnotherUserOrReadOnlyIsUnusable(t *testing.T) {
 	}
 }
 
-func TestDirectoryInMemoryIsUnusable(t *testing.T) {
+func TestFolderInMemoryIsUsedButMayNotLast(t *testing.T) {
 	mounts, _ := os.ReadFile("/proc/self/mounts")
 	if runtime.GOOS != "linux" || !strings.Contains(string(mounts), " /dev/shm tmpfs ") {
 		t.Skip("/dev/shm is not a tmpfs")
@@ -110,7 +110,9 @@ func TestDirectoryInMemoryIsUnusable(t *testing.T) {
 	defer func() { suite.Must(t, os.RemoveAll(dir)) }()
 
 	t.Setenv("XDG_STATE_HOME", filepath.Join(dir, "state"))
-	if got := defaultFolder(t, "gossip://", "", storageOf); got != "" {
-		t.Errorf("the folder is %q", got)
+	c, err := Parse("--cluster", "gossip://", suite.Logger())
+	suite.Must(t, err)
+	if c.UseDefaultStateFolder(); !strings.HasPrefix(c.gossip.State, dir) || !c.MayForget() {
+		t.Errorf("the folder is %q; it may not last: %t", c.gossip.State, c.MayForget())
 	}
 }

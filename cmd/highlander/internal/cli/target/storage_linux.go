@@ -2,7 +2,7 @@ package target
 
 import "golang.org/x/sys/unix"
 
-// fileSystemOf accepts only the file systems that are known to last. Among the others are tmpfs, and the
+// fileSystemOf lists the file systems that are known to last. Among the others are tmpfs, and the
 // overlay, FUSE or 9p that is the root of a container.
 func fileSystemOf(dir string) storage {
 	const zfsMagic = 0x2fc12fc1
@@ -16,5 +16,5 @@ func fileSystemOf(dir string) storage {
 	case unix.NFS_SUPER_MAGIC:
 		return shared
 	}
-	return unusable
+	return temporary
 }

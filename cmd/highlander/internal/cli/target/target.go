@@ -27,6 +27,8 @@ type Cluster struct {
 	url    string         // empty if the user has named none
 	server *store.Cluster // nil: the nodes themselves keep the leases
 	gossip gossip.Config  // without a server
+
+	hasTemporaryState bool // the default state folder may not last
 }
 
 // Parse returns the cluster of a URL. An empty URL means gossip://. Source is the flag or variable
@@ -139,6 +141,9 @@ func (c *Cluster) Join(ctx context.Context) (joined highlander.Cluster, guarded 
 	node, err := gossip.Join(ctx, cfg)
 	if err != nil {
 		return nil, guarded, plainError{err}
+	}
+	if c.hasTemporaryState {
+		hooks.NodeOf(node).NewHintPart()(temporaryStateHint)
 	}
 	guarded.Port, err = port.File()
 	return node, guarded, err
