@@ -60,7 +60,7 @@ func TestBadSettingsAreRefusedInOneLine(t *testing.T) {
 		{url + "?ca-file=go.mod", "no certificate"},
 		{url + "?ca-file=go.mod&tls=skip-verify", "turns verification off"},
 		{url + "?cert-file=go.mod", "needed together"},
-		{url + "?cert-file=go.mod&key-file=go.mod", "cert-file and key-file"},
+		{url + "?cert-file=go.mod&key-file=go.mod", "cert-file go.mod and key-file go.mod"},
 		{url + "?cert-file=go.mod&key-file=go.mod&tls=false", "turns TLS off"},
 		{url + "?password-file=go.mod", "both a password and password-file"},
 		{"mysql://app@db.invalid/app?password-file=missing", "password-file: open missing"},
