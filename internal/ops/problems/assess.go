@@ -56,7 +56,7 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 	cluster := clusterStateOf(report)
 	a.copies = copiesIn(report)
 	revisions := revisionStatesIn(report)
-	work := nodesByWorkIn(report.Members)
+	work := workNodesIn(report.Members)
 	checks := failedChecksIn(report.Members)
 	// The runs that queued jobs wait for are listed only on demand, because that decodes the checkpoints of all
 	// jobs again.

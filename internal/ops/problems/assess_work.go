@@ -13,8 +13,11 @@ import (
 	"highlander/internal/hooks"
 )
 
-// deployTime is how long two kinds of work may share an id, as they do in a rolling deploy from one to the other.
-const deployTime = 10 * time.Minute
+// Two kinds of work may share an id for as long as a deploy from one to the other takes.
+const (
+	deployTime     = 10 * time.Minute // in a cluster
+	hostDeployTime = 30 * time.Second // on one host, where a killed node stays a member until its session expires
+)
 
 // Work is the kind of work that a node of the highlander command does under its id. Nodes of different
 // releases compare the values, so they must never change.
@@ -43,55 +46,59 @@ func sumOf(id string) string {
 	return fmt.Sprintf("%x", sum[:8])
 }
 
-// nodesByWork has the responding nodes that publish their work, by the sumOf their id and by kind. It has
-// only the ids with several kinds.
-type nodesByWork map[string]map[Work][]highlander.Member
+// workNode is a responding node that publishes its work.
+type workNode struct {
+	highlander.Member
+	work Work
+}
 
-func nodesByWorkIn(members []highlander.Member) nodesByWork {
-	all := nodesByWork{}
+// workNodes has the nodes by the sumOf their id. It has only the ids with several kinds of work.
+type workNodes map[string][]workNode
+
+func workNodesIn(members []highlander.Member) workNodes {
+	all := workNodes{}
 	for _, m := range members {
 		values, _ := url.ParseQuery(m.Hint) // on an error, values still has the valid pairs
-		work, sum := Work(values.Get("work")), values.Get("for")
-		if work == "" || !m.SilentSince.IsZero() {
-			continue
+		if work, sum := Work(values.Get("work")), values.Get("for"); work != "" && m.SilentSince.IsZero() {
+			all[sum] = append(all[sum], workNode{m, work})
 		}
-		if all[sum] == nil {
-			all[sum] = map[Work][]highlander.Member{}
-		}
-		all[sum][work] = append(all[sum][work], m)
 	}
-	maps.DeleteFunc(all, func(_ string, kinds map[Work][]highlander.Member) bool { return len(kinds) < 2 })
+	maps.DeleteFunc(all, func(_ string, nodes []workNode) bool {
+		return !slices.ContainsFunc(nodes, func(n workNode) bool { return n.work != nodes[0].work })
+	})
 	return all
 }
 
-// problemOf returns an error if two nodes with different kinds of work for the id have both been members for
-// deployTime, and otherwise the zero value.
-func (all nodesByWork) problemOf(id string, now time.Time) Problem {
+// problemOf returns an error if two kinds of work have shared the id for longer than a deploy takes, and
+// otherwise the zero value.
+func (all workNodes) problemOf(id string, now time.Time) Problem {
 	if len(all) == 0 { // spares hashing every id
 		return Problem{}
 	}
-	kinds := all[sumOf(id)]
-	if kinds == nil {
-		return Problem{}
-	}
-
-	var starts []time.Time // of the oldest node of each kind
-	var texts []string
-	for _, work := range slices.Sorted(maps.Keys(kinds)) {
-		start, nodes := now, []string{}
-		for _, m := range kinds[work] {
-			nodes = append(nodes, m.Node)
-			if m.Since.Before(start) {
-				start = m.Since
-			}
+	nodes := all[sumOf(id)]
+	slices.SortStableFunc(nodes, func(a, b workNode) int { return a.Since.Compare(b.Since) })
+	for i, newer := range nodes {
+		shared := now.Sub(newer.Since)
+		conflicts := func(older workNode) bool {
+			isSameHost := Host(older.Node) == Host(newer.Node)
+			return older.work != newer.work && (shared >= deployTime || isSameHost && shared >= hostDeployTime)
 		}
-		starts, texts = append(starts, start), append(texts, fmt.Sprintf("%s (%s)", work, listHosts(nodes)))
+		if slices.ContainsFunc(nodes[:i], conflicts) {
+			return Problem{Kind: SharedID, Since: newer.Since, Detail: "by " + listWork(nodes) + "; only one runs, so give each its own --id"}
+		}
 	}
+	return Problem{}
+}
 
-	slices.SortFunc(starts, time.Time.Compare)
-	since := starts[1]
-	if now.Sub(since) < deployTime {
-		return Problem{}
+// listWork returns a text such as "crontab (m1, m2) and serve (m1)".
+func listWork(nodes []workNode) string {
+	byWork := map[Work][]string{}
+	for _, n := range nodes {
+		byWork[n.work] = append(byWork[n.work], n.Node)
 	}
-	return Problem{Kind: SharedID, Since: since, Detail: "by " + strings.Join(texts, " and ") + "; only one runs, so give each its own --id"}
+	var texts []string
+	for _, work := range slices.Sorted(maps.Keys(byWork)) {
+		texts = append(texts, fmt.Sprintf("%s (%s)", work, listHosts(byWork[work])))
+	}
+	return strings.Join(texts, " and ")
 }

@@ -178,7 +178,6 @@ func TestOutageOfTheServerIsNamedAsTheCause(t *testing.T) {
 	d.awaitStatus("b", 0, "could not reach the server")
 }
 
-// Package problems has the rule for two kinds, which takes ten minutes.
 func TestNodesPublishTheirKindOfWork(t *testing.T) {
 	suite.NeedCI(t)
 	t.Parallel()
@@ -205,4 +204,15 @@ func TestNodesPublishTheirKindOfWork(t *testing.T) {
 			return nil
 		})
 	}
+}
+
+func TestWorkerBesideACrontabWithItsIDIsAnError(t *testing.T) {
+	suite.NeedCI(t)
+	t.Parallel()
+	d := deployEmbedded(t)
+	start(t, "serve", "--id", "shop", "--cluster", d.url("a"), "--", "sleep", "600")
+	d.awaitID("a", "a holder", func(id highlander.IDStatus) bool { return id.Holder.Node != "" })
+	sameHost := strings.Replace(d.url("b"), "name=b", "name=a", 1)
+	start(t, "cron", "--id", "shop", "--cluster", sameHost, "--file", writeFile(t, "crontab", "@daily true\n", 0o600))
+	d.awaitStatus("a", 1, "shop: id is shared", "by crontab (a) and serve (a)")
 }
