@@ -140,7 +140,7 @@ type Config struct {
 
 	local bool // Join is all ports that other nodes may have
 
-	lacksQuorum bool // it is from a URL that other hosts can reach, and that has no quorum parameter
+	missingQuorum error // nil unless the Config is from a URL that needs a quorum for jobs
 
 	// Tests change these.
 	peerTimeout time.Duration // coordinator.PeerTimeout

@@ -5,13 +5,9 @@ import (
 	"io"
 
 	"highlander/internal/connect/driver"
-	"highlander/internal/hooks"
 )
 
-func init() {
-	driver.Register(driver.Gossip, urlDriver{})
-	hooks.CheckGossipJobs = func(cfg any) error { return cfg.(Config).checkJobs() }
-}
+func init() { driver.Register(driver.Gossip, urlDriver{}) }
 
 type urlDriver struct{}
 

@@ -33,9 +33,6 @@ type Node struct {
 	failed    []FailedCheck // sorted by id; only those that fit into the hint
 }
 
-// CheckGossipJobs returns the [Node.JobRefusal] of a gossip.Config before its node joins. Package gossip sets it.
-var CheckGossipJobs func(cfg any) error
-
 // CheckWrite returns an error until the server has stored a renewal from the node. After that it always
 // returns nil at once, even in an outage.
 //

@@ -99,7 +99,7 @@ func (c *Cluster) HasQuorum() bool { return c.gossip.Quorum > 1 }
 
 // CheckJobs returns an error if a node of this cluster must not run scheduled jobs.
 func (c *Cluster) CheckJobs() error {
-	if err := hooks.CheckGossipJobs(c.gossip); err != nil {
+	if err := clusterurl.CheckQuorum(c.url, c.gossip.Bind, c.gossip.Advertise); err != nil {
 		return fmt.Errorf("%s: %w", c.source, err)
 	}
 	return nil
