@@ -76,7 +76,9 @@
 // failed, were interrupted or were missed:
 //
 //	report := cron.Wrap(cluster, cron.Job{ID: "report", Schedule: "30 2 * * *", Run: writeReport})
-//	err := highlander.Supervise(highlander.OneForOne, report).Serve(ctx)
+//	if err := highlander.Supervise(highlander.OneForOne, report).Serve(ctx); err != nil {
+//		log.Fatal(err)
+//	}
 //
 // # Supervision trees
 //
@@ -91,7 +93,9 @@
 // for probes:
 //
 //	app := highlander.Supervise(highlander.OneForOne, pipeline, report, webServer)
-//	err := app.Serve(ctx)
+//	if err := app.Serve(ctx); err != nil {
+//		log.Fatal(err)
+//	}
 //
 // A service that keeps failing there ends the program. If it depends on a database, give it
 // [Child.Backoff], so that the program survives a restart of that database:

@@ -113,9 +113,10 @@ func (l *life) untilAbandon(shutdownLeft time.Duration) time.Duration {
 func (l *life) abandoning() step {
 	l.isAbandoned = true
 	localLeases.markOverrun(l.processID(), 1)
+	hooks.NodeOf(l.cluster).MustExit.Store(true)
 	l.show(Stopping, l.held)
 	l.logger().Error("child has overrun its lease; the program must exit", "token", l.held.lease.Token())
-	return l.end(l.overrunError())
+	return l.end(overrunError{l.spec.ID})
 }
 
 // awaitAbandoned completes the stop of an abandoned child, in case the program does not exit. Until then,
@@ -128,9 +129,14 @@ func (l *life) awaitAbandoned() {
 	localLeases.markOverrun(l.processID(), -1)
 }
 
-func (s *Singleton) overrunError() error {
-	return fmt.Errorf("%w: %q has not stopped", ErrOverrun, s.spec.ID)
-}
+type overrunError struct{ id string }
+
+func (e overrunError) Error() string { return fmt.Sprintf("%v: %q has not stopped", ErrOverrun, e.id) }
+func (overrunError) Unwrap() error   { return ErrOverrun }
+
+// Is matches suture.ErrTerminateSupervisorTree, because suture restarts a service after any other error, and the
+// program would never exit. It compares the text, as this package does not import suture.
+func (overrunError) Is(target error) bool { return target.Error() == "tree should be terminated" }
 
 // hang reports an unhealthy child whose time to stop is up.
 func (l *life) hang() {

@@ -136,6 +136,23 @@ func TestServeAfterAnOverrunStartsNoSecondCopy(t *testing.T) {
 	})
 }
 
+func TestCloseAfterAnOverrunDoesNotDelayTheExit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := storetest.NewServer()
+		node := storeNode(t, server.Open())
+		result := inBackground(t, highlander.Wrap(node, highlander.ChildSpec{ID: t.Name(), Service: newDeafChild(t)}, quietly))
+		time.Sleep(time.Minute)
+		defer server.Hang()()
+		mustMatch(t, <-result, highlander.ErrOverrun)
+
+		begin := time.Now()
+		_ = node.Close() // it reports that the server has not answered
+		if took := time.Since(begin); took > time.Second/2 {
+			t.Errorf("Close takes %v", took)
+		}
+	})
+}
+
 func TestOverrunEndsTheTopSupervisorFromAnywhere(t *testing.T) {
 	quiet := func(children ...highlander.Service) *highlander.Supervisor {
 		s := highlander.Supervise(highlander.OneForOne, children...)

@@ -182,7 +182,7 @@ func (s *Singleton) ID() string { return s.spec.ID }
 // begin claims the singleton for one call of Serve.
 func (s *Singleton) begin() error {
 	if localLeases.hasOverrun(s.processID()) {
-		return s.overrunError()
+		return overrunError{s.spec.ID}
 	}
 	node := s.cluster.Node()
 	s.mu.Lock()

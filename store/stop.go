@@ -16,6 +16,10 @@ const (
 	minCloseWait = time.Second
 
 	maxCloseWait = 3 * time.Second
+
+	// exitCloseWait applies after highlander.ErrOverrun. The child runs beside its successor until the
+	// program exits, and most programs close their cluster first.
+	exitCloseWait = 250 * time.Millisecond
 )
 
 // stopDeadline is when a node that stops gives up on its server.

@@ -191,3 +191,23 @@ func TestSupervisorServesAgainAfterTooManyRestarts(t *testing.T) {
 		}
 	})
 }
+
+func TestOverrunEndsASutureTree(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := highlandertest.New()
+		deaf := highlander.ServiceFunc(func(context.Context) error {
+			<-t.Context().Done()
+			return nil
+		})
+		top, nested := suture.NewSimple("top"), suture.NewSimple("nested")
+		top.Add(nested)
+		nested.Add(highlander.Wrap(cluster.Node("a"), highlander.ChildSpec{ID: "deaf", Service: deaf}))
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		served := top.ServeBackground(ctx)
+		synctest.Wait()
+		cluster.Expire("deaf")
+		wantError(t, <-served, highlander.ErrOverrun)
+	})
+}

@@ -3,6 +3,7 @@ package hooks
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -10,7 +11,7 @@ import (
 const writeCheckTimeout = 500 * time.Millisecond
 
 // Node is the part of a highlander.Cluster that only Highlander's own packages use. A cluster sets the
-// exported fields when it is created. The methods may be called concurrently.
+// exported fields, except MustExit, when it is created. The methods may be called concurrently.
 type Node struct {
 	// Publish replaces the highlander.Member.Hint of the node, and does not wait for the cluster. Its calls do
 	// not overlap.
@@ -27,6 +28,9 @@ type Node struct {
 
 	// IsSimulated says that the node stands for a process of its own, in a test.
 	IsSimulated bool
+
+	// MustExit is set by a singleton that returns highlander.ErrOverrun.
+	MustExit atomic.Bool
 
 	mu        sync.Mutex
 	hintParts []string
