@@ -32,7 +32,7 @@ import (
 // nodeFlags are the flags of every subcommand that joins the cluster.
 type nodeFlags struct {
 	id        string
-	stateName string // of its subfolder in $STATE_DIRECTORY, if it has no id
+	stateName string // of its state folder, if it has no id
 	http      string
 	service   string // cron does not have the flag
 	hosts     hostFlags
@@ -89,9 +89,10 @@ func (f *nodeFlags) withNode(cmd *cobra.Command, serve func(node.Config) error) 
 	}
 
 	cluster.SetDefaultPatience(node.DefaultPatience, node.DefaultQuorumPatience)
-	cluster.ChooseStateFolder(os.Getenv(stateEnv), cmp.Or(f.id, f.stateName))
+	stateName := cmp.Or(f.id, f.stateName)
+	cluster.ChooseStateFolder(os.Getenv(stateEnv), stateName)
 	if cmd.Name() == "cron" { // a restart must not resume a paused job
-		cluster.UseDefaultStateFolder()
+		cluster.UseDefaultStateFolder(stateName)
 	}
 	cfg.Cluster = cluster
 	return serve(cfg)

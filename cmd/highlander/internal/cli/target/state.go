@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"highlander"
-
 	"highlander/gossip"
 )
 

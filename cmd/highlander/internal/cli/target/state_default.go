@@ -21,23 +21,22 @@ const (
 	temporary // not known to last, as the root of a container; it may also be shared
 )
 
-// UseDefaultStateFolder gives an embedded node that has no folder yet a folder in the user's state
-// directory, if the user has one. Even in a container, the folder survives a restart of the process.
+// UseDefaultStateFolder gives an embedded node that has no folder yet the folder for its name in the user's
+// state directory, if the user has one. Even in a container, the folder survives a restart of the process.
 //
-// All nodes of a cluster on one host get the same folder, whatever their ids and names. One of them
-// writes it, and the others take it over in turn. With a folder each, the first node to restart
-// would wait for the folders of the others.
-func (c *Cluster) UseDefaultStateFolder() { c.useDefaultStateFolder(storageOf) }
+// Each name has its own folder, as under $STATE_DIRECTORY. In a shared folder, a new crontab on gossip:// would
+// inherit the ids of all earlier ones, and report that they have no holder.
+func (c *Cluster) UseDefaultStateFolder(name string) { c.useDefaultStateFolder(name, storageOf) }
 
-func (c *Cluster) useDefaultStateFolder(storageOf func(dir string) storage) {
+func (c *Cluster) useDefaultStateFolder(name string, storageOf func(dir string) storage) {
 	base := stateHome()
 	hasRandomPort := strings.HasSuffix(c.gossip.Bind, ":0") // nothing identifies its cluster
 	if c.server != nil || c.gossip.State != "" || base == "" || hasRandomPort {
 		return
 	}
 
-	// The name must never change. It omits join, the quorum and the key, which change in the life of a cluster.
-	name := cmp.Or(c.gossip.Label, gossip.DefaultLabel) + "_" + strings.ReplaceAll(cmp.Or(c.gossip.Bind, "local"), ":", "-")
+	// The path must never change. It omits join, the quorum and the key, which change in the life of a cluster.
+	cluster := cmp.Or(c.gossip.Label, gossip.DefaultLabel) + "_" + strings.ReplaceAll(cmp.Or(c.gossip.Bind, "local"), ":", "-")
 	dir := filepath.Join(base, "highlander")
 	kind := storageOf(nearestExisting(dir))
 	switch kind {
@@ -48,7 +47,7 @@ func (c *Cluster) useDefaultStateFolder(storageOf func(dir string) storage) {
 		dir = filepath.Join(dir, escapeName(host))
 	case local:
 	}
-	c.gossip.State, c.gossip.StateOptional = filepath.Join(dir, escapeName(name)), true
+	c.gossip.State, c.gossip.StateOptional = filepath.Join(dir, escapeName(cluster), folderName(name)), true
 	c.hasTemporaryState = kind == temporary
 }
 

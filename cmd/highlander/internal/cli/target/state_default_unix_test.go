@@ -18,7 +18,7 @@ func defaultFolder(t *testing.T, url, stateDirectory string, storageOf func(stri
 	c, err := Parse("--cluster", url, suite.Logger())
 	suite.Must(t, err)
 	c.ChooseStateFolder(stateDirectory, "shop")
-	c.useDefaultStateFolder(storageOf)
+	c.useDefaultStateFolder("shop", storageOf)
 	if c.gossip.State != "" && c.gossip.StateOptional == strings.Contains(url, "state=") {
 		t.Errorf("%s: the folder is optional: %t", url, c.gossip.StateOptional)
 	}
@@ -27,15 +27,15 @@ func defaultFolder(t *testing.T, url, stateDirectory string, storageOf func(stri
 
 func onDisk(string) storage { return local }
 
-func TestDefaultFolderIsNamedAfterTheLabelAndTheAddress(t *testing.T) {
+func TestDefaultFolderIsNamedAfterTheLabelTheAddressAndTheID(t *testing.T) {
 	t.Setenv("XDG_STATE_HOME", "/state")
 	for url, want := range map[string]string{
-		"gossip://":                    "/state/highlander/highlander_local",
-		"gossip://?name=cron-1":        "/state/highlander/highlander_local",
-		"gossip://?label=../a":         "/state/highlander/..%2Fa_local",
-		"gossip://localhost":           "/state/highlander/highlander_127.0.0.1-7946",
-		"gossip://:7960?insecure=true": "/state/highlander/highlander_0.0.0.0-7960",
-		"gossip://:7960?insecure=true&join=h1,h2,h3&quorum=2&ports=8": "/state/highlander/highlander_0.0.0.0-7960",
+		"gossip://":                    "/state/highlander/highlander_local/highlander-shop",
+		"gossip://?name=cron-1":        "/state/highlander/highlander_local/highlander-shop",
+		"gossip://?label=../a":         "/state/highlander/..%2Fa_local/highlander-shop",
+		"gossip://localhost":           "/state/highlander/highlander_127.0.0.1-7946/highlander-shop",
+		"gossip://:7960?insecure=true": "/state/highlander/highlander_0.0.0.0-7960/highlander-shop",
+		"gossip://:7960?insecure=true&join=h1,h2,h3&quorum=2&ports=8": "/state/highlander/highlander_0.0.0.0-7960/highlander-shop",
 		"gossip://127.0.0.1:0": "",
 		"gossip://?state=own":  "own",
 		"redis://localhost":    "",
@@ -54,7 +54,7 @@ func TestHostsThatShareAHomeHaveADefaultFolderEach(t *testing.T) {
 	host, err := os.Hostname()
 	suite.Must(t, err)
 	got := defaultFolder(t, "gossip://", "", func(string) storage { return shared })
-	if want := "/state/highlander/" + host + "/highlander_local"; got != want {
+	if want := "/state/highlander/" + host + "/highlander_local/highlander-shop"; got != want {
 		t.Errorf("the folder is %q, want %q", got, want)
 	}
 }
@@ -62,8 +62,8 @@ func TestHostsThatShareAHomeHaveADefaultFolderEach(t *testing.T) {
 func TestDefaultFolderNeedsAHome(t *testing.T) {
 	home := t.TempDir()
 	for _, test := range []struct{ stateHome, home, want string }{
-		{"", home, home + "/.local/state/highlander/highlander_local"},
-		{"relative", home, home + "/.local/state/highlander/highlander_local"},
+		{"", home, home + "/.local/state/highlander/highlander_local/highlander-shop"},
+		{"relative", home, home + "/.local/state/highlander/highlander_local/highlander-shop"},
 		{"", "", ""},
 		{"", ".", ""},
 		{"", home + "/nonexistent", ""},
@@ -112,7 +112,7 @@ func TestFolderInMemoryIsUsedButMayNotLast(t *testing.T) {
 	t.Setenv("XDG_STATE_HOME", filepath.Join(dir, "state"))
 	c, err := Parse("--cluster", "gossip://", suite.Logger())
 	suite.Must(t, err)
-	if c.UseDefaultStateFolder(); !strings.HasPrefix(c.gossip.State, dir) || !c.MayForget() {
+	if c.UseDefaultStateFolder("shop"); !strings.HasPrefix(c.gossip.State, dir) || !c.MayForget() {
 		t.Errorf("the folder is %q; it may not last: %t", c.gossip.State, c.MayForget())
 	}
 }
