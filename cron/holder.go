@@ -178,6 +178,10 @@ func (h *holder) load(ctx context.Context) error {
 	if inherits := h.joined != nil && h.joined.Former != nil; wasRetired && !inherits {
 		h.dropFailures()
 	}
+
+	if h.Paused {
+		h.log.Info("job is paused, and starts no tick until it is resumed")
+	}
 	return nil
 }
 

@@ -126,7 +126,7 @@ func pauseAndRestart(t *testing.T, home string) string {
 	first.signal(os.Kill)
 	first.exits(-1)
 
-	startNode()
+	startNode().stderr.has("job is paused")
 	awaitOutput(t, []string{"status", "--cluster", d.url("a")}, 0, "report: paused")
 	info, err := os.Stat(filepath.Join(home, ".local", "state", "highlander"))
 	must(t, err)
