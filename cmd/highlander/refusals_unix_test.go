@@ -110,8 +110,7 @@ func TestCommentsFromTheRefusalKeepTheIDs(t *testing.T) {
 	checkRefusals(t, []string{"cron", "--cluster", alone, "--file", file, "--id", "shop"})
 
 	for _, remedy := range regexp.MustCompile(`above line (\d), write: (.*)`).FindAllStringSubmatch(said, -1) {
-		i := remedy[1][0] - '1'
-		lines[i] = remedy[2] + "\n" + lines[i]
+		lines = slices.Insert(lines, int(remedy[1][0]-'1'), remedy[2])
 	}
 	must(t, os.WriteFile(file, []byte(strings.Join(lines, "\n")), 0o600))
 	checkRefusals(t, []string{"cron", "--cluster", alone, "--file", file})

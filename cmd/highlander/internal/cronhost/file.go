@@ -116,9 +116,10 @@ func (f *File) refusals(entries []crontab.Entry) (errs []error) {
 }
 
 // checkIDs refuses derived ids in a crontab without a name. An edit changes such an id, and old and new nodes
-// then both run the line. The remedy for each line is the comment that keeps its id.
+// then both run the line. The remedy for each line is the comment that keeps its id. The last line comes first,
+// so that the numbers stay valid while the user inserts the comments.
 func checkIDs(entries []crontab.Entry) (errs []error) {
-	for _, entry := range entries {
+	for _, entry := range slices.Backward(entries) {
 		if !entry.NamedID {
 			errs = append(errs, fmt.Errorf("above line %d, write: # id: %s", entry.Line, entry.ID))
 		}
@@ -127,7 +128,7 @@ func checkIDs(entries []crontab.Entry) (errs []error) {
 		return nil
 	}
 	return slices.Insert(errs, 0, errors.New("without --id, each job needs an id comment, or an edit runs it twice; "+
-		"for a new set-up, add --id NAME; if nodes already run this file, --id would change its ids, so add the comments instead"))
+		"for a new set-up, add --id NAME; if nodes already run this file, --id would change its ids, so add these comments instead, in this order"))
 }
 
 // joinErrors joins errors about the file, and begins each with its name.
