@@ -103,8 +103,8 @@ func (f *File) Parse(data []byte) (jobs []Job, warnings []string, err error) {
 
 // refusals returns the reasons not to run a crontab, other than its bad lines.
 func (f *File) refusals(entries []crontab.Entry) (errs []error) {
-	if cronReads(f.Path) {
-		errs = append(errs, errors.New("this host's cron daemon runs it too; move it out of cron's reach, such as to /etc/highlander"))
+	if path := pathForCron("/", f.Path); path != "" {
+		errs = append(errs, fmt.Errorf("this host's cron daemon runs it too; move %s out of cron's reach, such as to /etc/highlander", path))
 	}
 	if f.Name == "" {
 		return append(errs, checkIDs(entries)...)

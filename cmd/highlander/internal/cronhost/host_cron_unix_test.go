@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestCronReads(t *testing.T) {
+func TestFileThatARunningCronReadsIsFound(t *testing.T) {
 	root := t.TempDir()
 	write := func(name, text string) {
 		path := filepath.Join(root, name)
@@ -19,22 +19,37 @@ func TestCronReads(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	reads := func(name string) bool { return pathForCron(root, filepath.Join(root, name)) != "" }
 
-	if cronReadsBelow(root, "/etc/cron.d/shop") {
+	want := map[string]bool{
+		"etc/crontab": true, "etc/cron.d/shop": true, "var/spool/cron/crontabs/root": true, "srv/linked": true,
+		"etc/cron.d/shop.off": false, "etc/shop.crontab": false,
+	}
+	for name := range want {
+		write(name, "")
+	}
+	for link, target := range map[string]string{"etc/cron.d/link": "../../srv/linked", "srv/link": "../etc/cron.d/shop"} {
+		if err := os.Symlink(target, filepath.Join(root, link)); err != nil {
+			t.Fatal(err)
+		}
+		want[link] = true
+	}
+
+	if reads("etc/cron.d/shop") {
 		t.Error("the file counts in a container without a daemon")
 	}
 	write("run/crond.pid", "42\n")
-	if cronReadsBelow(root, "/etc/crontab") {
+	if reads("etc/crontab") {
 		t.Error("a daemon that has ended counts")
 	}
 	write("proc/42/comm", "cronolog\n")
-	if cronReadsBelow(root, "/etc/crontab") {
+	if reads("etc/crontab") {
 		t.Error("another program with the daemon's pid counts")
 	}
 	write("proc/42/comm", "cron\n")
-	for file, want := range map[string]bool{"/etc/crontab": true, "/etc/cron.d/shop": true, "/etc/cron.d/shop.off": false, "/etc/shop.crontab": false} {
-		if got := cronReadsBelow(root, file); got != want {
-			t.Errorf("%s: %t", file, got)
+	for name, want := range want {
+		if got := reads(name); got != want {
+			t.Errorf("%s: %t", name, got)
 		}
 	}
 }
