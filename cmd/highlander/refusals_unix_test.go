@@ -90,7 +90,7 @@ func TestOnlyAWorkerMustNotDetach(t *testing.T) {
 		return strings.Fields(line + " --id a --cluster " + alone + " -- systemctl restart app")
 	}
 	for _, line := range []string{"serve", "serve --restart no", "run --restart always", "serve --restart always --when-done hold"} {
-		checkRefusals(t, restartWith(line), `"systemctl restart" exits and leaves the work running`)
+		checkRefusals(t, restartWith(line), `systemctl exits after "restart" and leaves the work running`)
 	}
 	for _, line := range []string{"run", "run --when-done hold", "serve --when-done hold", "cron --schedule @daily"} {
 		checkRefusals(t, restartWith(line))

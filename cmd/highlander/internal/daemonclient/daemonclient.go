@@ -47,7 +47,7 @@ func CheckWorker(args []string) error {
 	case client == "pm2":
 		return errors.New("pm2 exits and leaves the app running, so every host would run it; " + pm2Remedy)
 	}
-	return fmt.Errorf(`"%s %s" exits and leaves the work running, so every host would run it; `+
+	return fmt.Errorf(`%s exits after "%s" and leaves the work running, so every host would run it; `+
 		"run highlander inside the unit or container, as in: highlander serve --id ID -- PROGRAM", client, verbAndArgs[0])
 }
 
