@@ -213,7 +213,7 @@ func TestNothingKeepsTheProcessFromExiting(t *testing.T) {
 						r.exits()
 						ctx, end := context.WithCancel(t.Context())
 						defer end()
-						go r.Serve(ctx)
+						go func() { _ = r.Serve(ctx) }()
 						lease := r.cluster.grant(t)
 						if shutdown {
 							end()

@@ -111,7 +111,7 @@ func (jobs forgottenJobs) runAndRemove(ctx context.Context, s *server) error {
 		removing.Wait()
 	}
 	return set.await("the jobs to be forgotten", func() bool {
-		report, err := r.Cluster.Inspect(set.ctx)
+		report, err := r.Inspect(set.ctx)
 		return err == nil && len(report.IDs) == 0
 	})
 }
