@@ -53,7 +53,7 @@ func TestDockerfileBuildsWithoutBuildKit(t *testing.T) {
 	if got := h.run("docker run --rm " + image + " --version"); !strings.Contains(got, version) {
 		t.Errorf("the image's version is %q, want %s", got, version)
 	}
-	h.run("docker run --rm " + image + " run --id hello -- highlander --version")
+	h.run("docker run --rm " + image + " run --id hello --cluster gossip:// -- highlander --version")
 }
 
 // The build stage must run on the engine's platform, and compile for the target's.
