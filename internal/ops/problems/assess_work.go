@@ -1,7 +1,6 @@
 package problems
 
 import (
-	"crypto/sha256"
 	"fmt"
 	"maps"
 	"net/url"
@@ -37,13 +36,7 @@ const (
 func (w Work) Publish(c highlander.Cluster, id string) { hooks.NodeOf(c).NewHintPart()(w.hint(id)) }
 
 func (w Work) hint(id string) hooks.Hint {
-	return hooks.Hint("work=" + string(w) + "&for=" + sumOf(id))
-}
-
-// sumOf stands for an id, which may not fit into a hint.
-func sumOf(id string) string {
-	sum := sha256.Sum256([]byte(id))
-	return fmt.Sprintf("%x", sum[:8])
+	return hooks.Hint("work=" + string(w) + "&for=" + hooks.IDSum(id))
 }
 
 // workNode is a responding node that publishes its work.
@@ -52,7 +45,7 @@ type workNode struct {
 	work Work
 }
 
-// workNodes has the nodes by the sumOf their id. It has only the ids with several kinds of work.
+// workNodes has the nodes by the [hooks.IDSum] of their id. It has only the ids with several kinds of work.
 type workNodes map[string][]workNode
 
 func workNodesIn(members []highlander.Member) workNodes {
@@ -75,7 +68,7 @@ func (all workNodes) problemOf(id string, now time.Time) Problem {
 	if len(all) == 0 { // spares hashing every id
 		return Problem{}
 	}
-	nodes := all[sumOf(id)]
+	nodes := all[hooks.IDSum(id)]
 	slices.SortStableFunc(nodes, func(a, b workNode) int { return a.Since.Compare(b.Since) })
 	for i, newer := range nodes {
 		shared := now.Sub(newer.Since)

@@ -87,7 +87,7 @@ type Trial struct {
 // the trial with setHint.
 func New(cluster highlander.Cluster, setHint func(hooks.Hint), id, revision string, mark Mark, log *slog.Logger) *Trial {
 	t := &Trial{cluster: cluster, setHint: setHint, id: id, mark: mark, log: log.With("id", id, "revision", revision)}
-	t.candidate = candidate{id: id, own: RevisionState{Node: cluster.Node(), Revision: revision, idSum: sumOf(id)}}
+	t.candidate = candidate{id: id, own: RevisionState{Node: cluster.Node(), Revision: revision, idSum: hooks.IDSum(id)}}
 	setHint(t.candidate.own.hint())
 	if mark.TakeOver() {
 		// The previous process died while it ran the child on trial. Schedule no retry, because each new
