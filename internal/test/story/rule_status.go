@@ -40,7 +40,7 @@ func (c statusRule) check() {
 		}
 		for _, child := range c.children {
 			c.checkLastFailure(child, statusOf(child.ID))
-			c.checkLosses(statusOf(child.ID))
+			c.checkLosses(child, statusOf(child.ID))
 			c.checkInterruptions(statusOf(child.ID))
 		}
 		c.checkLostTicks(snapshot, statusOf)
@@ -145,7 +145,7 @@ func (c statusRule) checkLastFailure(child Child, s status) {
 
 // checkLosses requires that a node which has outlived an outage is not said to have died, and that
 // the gap begins when its child has stopped.
-func (c statusRule) checkLosses(s status) {
+func (c statusRule) checkLosses(child Child, s status) {
 	reason := highlander.ReasonDisconnected
 	if c.cluster.Kind == Embedded {
 		reason = highlander.ReasonNoQuorum
@@ -155,10 +155,13 @@ func (c statusRule) checkLosses(s status) {
 		if r.Cause != highlander.ErrLeaseLost || r.To > s.at || c.cluster.Kind == InMemory || !outlived {
 			continue
 		}
+		stoppedAt := r.To
+		if child.IgnoresLoss { // its run outlasts the lease
+			stoppedAt = min(r.To, r.Told+r.TimeLeft)
+		}
 		for _, end := range s.History {
 			at := end.Time.Sub(epoch)
 			isOfRun := end.Node == r.Process.Node && at > r.LeaseSince && at <= r.To
-			stoppedAt := min(r.To, r.Told+r.TimeLeft) // a run may ignore the expiry of its lease
 			if isOfRun && (end.Reason != reason || at < stoppedAt-time.Millisecond) {
 				c.failf(s.ID, s.at, "an outage has stopped it at %s, but status shows %q at %s", clock(r.To), end.Reason, clock(at))
 			}
