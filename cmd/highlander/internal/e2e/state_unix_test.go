@@ -5,7 +5,6 @@ package e2e
 import (
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -97,16 +96,14 @@ func TestPauseSurvivesARestartByDefault(t *testing.T) {
 	suite.NeedCI(t)
 	t.Parallel()
 	t.Run("in the temporary directory", func(t *testing.T) { pauseAndRestart(t, t.TempDir()) })
-	if runtime.GOOS == "linux" {
-		t.Run("in memory, with a warning", func(t *testing.T) {
-			home, err := os.MkdirTemp("/dev/shm", "highlander-test-")
-			must(t, err)
-			t.Cleanup(func() { _ = os.RemoveAll(home) })
-			if said := pauseAndRestart(t, home); !strings.Contains(said, "forgets the pause") {
-				t.Errorf("cron pause says %q", said)
-			}
-		})
-	}
+	t.Run("in memory, with a warning", func(t *testing.T) {
+		home, err := os.MkdirTemp("/dev/shm", "highlander-test-")
+		suite.Need(t, "shm", err)
+		t.Cleanup(func() { _ = os.RemoveAll(home) })
+		if said := pauseAndRestart(t, home); !strings.Contains(said, "forgets the pause") {
+			t.Errorf("cron pause says %q", said)
+		}
+	})
 }
 
 // pauseAndRestart returns what "cron pause" has written to standard error.

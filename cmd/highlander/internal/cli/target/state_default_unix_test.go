@@ -5,7 +5,6 @@ package target
 import (
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -101,12 +100,8 @@ func TestDirectoryOfAnotherUserOrReadOnlyIsUnusable(t *testing.T) {
 }
 
 func TestFolderInMemoryIsUsedButMayNotLast(t *testing.T) {
-	mounts, _ := os.ReadFile("/proc/self/mounts")
-	if runtime.GOOS != "linux" || !strings.Contains(string(mounts), " /dev/shm tmpfs ") {
-		t.Skip("/dev/shm is not a tmpfs")
-	}
 	dir, err := os.MkdirTemp("/dev/shm", "highlander-test-")
-	suite.Must(t, err)
+	suite.Need(t, "shm", err)
 	defer func() { suite.Must(t, os.RemoveAll(dir)) }()
 
 	t.Setenv("XDG_STATE_HOME", filepath.Join(dir, "state"))
