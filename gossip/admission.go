@@ -20,7 +20,8 @@ import (
 //     could form two clusters, and both would have a quorum of two hosts.
 //
 // A node stops being apart before it looks for its siblings, so of any two, at least one joins the
-// other. Without a quorum a host may run alone, and a node that finds no other host skips step 1.
+// other. It looks in its own range, and wherever a sibling has greeted it from. Without a quorum a
+// host may run alone, and a node that finds no other host skips step 1.
 type admission struct {
 	apart atomic.Bool
 	done  chan struct{} // closed after step 2
@@ -55,6 +56,7 @@ func (c *Cluster) isSibling(p coordinator.Peer) bool { return c.agent.state().se
 func (c *Cluster) admit() {
 	if c.admission.apart.CompareAndSwap(true, false) {
 		c.search.visitOwnHost()
+		c.search.visitCallers()
 		close(c.admission.done)
 	}
 	select {

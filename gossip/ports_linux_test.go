@@ -120,6 +120,49 @@ func TestHostThatWasFoundIsNotSearchedAgain(t *testing.T) {
 	}
 }
 
+// secondRange returns the same host with other ports. It has both ranges in Join.
+func (h *host) secondRange() *host {
+	second := *h
+	second.cfg.Bind = h.ip + ":7010"
+	second.cfg.Join = []string{h.cfg.Bind, second.cfg.Bind}
+	return &second
+}
+
+func TestRangeIsSearchedUntilOneOfItsNodesIsAMember(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	a := w.hosts(0, "a")[0]
+	b := a.secondRange()
+	a.cfg.Quorum = 2 // keeps the node apart
+	apart := a.start()
+	searching := b.start()
+	suite.Must(t, apart.Close())
+
+	a.cfg.Quorum = 0
+	unaware := a.start()
+	searching.Search()
+	w.see(2, searching, unaware)
+}
+
+// The first range does not have the second in Join.
+func TestNodeJoinsASiblingThatHasGreetedItFromAnotherRange(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	a := w.hosts(0, "a")[0]
+	b := a.secondRange()
+	a.cfg.Quorum = 2 // keeps the node apart
+	apart := a.start()
+	b.start()
+
+	w.join("other").LookForLost(apart.Addr(), "")
+	w.see(3, apart)
+	greeted := `"node joined" node=` + apart.Node() + " peer="
+	w.awaitLog(greeted, 2)
+	if lines := w.logged(greeted); !strings.Contains(lines[0], greeted+"a#") {
+		t.Errorf("the node has joined the other host first: %q", lines)
+	}
+}
+
 func TestNodeFindsOtherHostsThroughItsSibling(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

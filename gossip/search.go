@@ -36,8 +36,9 @@ type search struct {
 
 	// With a range of ports.
 	ownHost  seed
-	referral seed                        // from a sibling; it is visited while this node is apart
-	foundAt  map[string]coordinator.Peer // a node of each host, by the first address of its range
+	referral seed              // from a sibling; it is visited while this node is apart
+	foundAt  map[string]string // the name of a node in each range, by the first address of the range
+	callers  map[string]string // by address, the names of siblings in other ranges that found this node apart
 }
 
 type seed struct {
@@ -53,7 +54,10 @@ type lostNode struct {
 }
 
 func newSearch(c *Cluster) *search {
-	s := &search{c: c, ownHost: seed{addr: c.cfg.Bind}, again: make(chan struct{}, 1), foundAt: map[string]coordinator.Peer{}}
+	s := &search{
+		c: c, ownHost: seed{addr: c.cfg.Bind}, again: make(chan struct{}, 1),
+		foundAt: map[string]string{}, callers: map[string]string{},
+	}
 	for _, addr := range c.cfg.Join {
 		s.seeds = append(s.seeds, &seed{addr: addr})
 	}
@@ -100,8 +104,7 @@ func (s *search) startRound() <-chan []result {
 func (s *search) round() []result {
 	s.mu.Lock()
 	lost := slices.Clone(s.lost)
-	members := s.c.agent.state().members
-	maps.DeleteFunc(s.foundAt, func(_ string, p coordinator.Peer) bool { return !slices.ContainsFunc(members, p.SameHost) })
+	maps.DeleteFunc(s.foundAt, func(_, name string) bool { return !s.c.isMember(name) })
 	s.mu.Unlock()
 
 	var visits sync.WaitGroup

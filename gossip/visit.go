@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -60,8 +61,8 @@ func worst(results []result) result {
 	return slices.MaxFunc(results, func(a, b result) int { return int(a.kind) - int(b.kind) })
 }
 
-// visitHost visits the range of ports that begins at first, unless a member is on that host. One
-// node of a host is enough, since it has joined the others.
+// visitHost visits the range of ports that begins at first, unless a member is in that range. One
+// node of a range is enough, since it has joined the others.
 func (s *search) visitHost(first string) result {
 	s.mu.Lock()
 	_, isFound := s.foundAt[first] // the members may advertise another address of that host
@@ -75,7 +76,7 @@ func (s *search) visitHost(first string) result {
 	for _, r := range results {
 		if r.node.HostID != "" {
 			s.mu.Lock()
-			s.foundAt[first] = r.node
+			s.foundAt[first] = r.node.Name
 			s.mu.Unlock()
 			return r
 		}
@@ -91,6 +92,24 @@ func (s *search) visitOwnHost() {
 	if r := worst(s.visitRange(s.c.firstOwnAddr())); r.kind == refused {
 		s.note(&s.ownHost, r)
 	}
+}
+
+// noteCaller remembers a sibling that cannot join this node yet, unless visitOwnHost will find it.
+func (s *search) noteCaller(p coordinator.Peer) {
+	if slices.Contains(s.c.cfg.portRange(s.c.firstOwnAddr()), p.Addr) {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.callers[p.Addr] = p.Name
+}
+
+// visitCallers joins the siblings that noteCaller has remembered. They may be missing from Config.Join.
+func (s *search) visitCallers() {
+	s.mu.Lock()
+	callers := maps.Clone(s.callers)
+	s.mu.Unlock()
+	visitAll(slices.Collect(maps.Keys(callers)), func(addr string) result { return s.visitAddr(addr, callers[addr]) })
 }
 
 func (s *search) visitRange(first string) []result {
