@@ -20,8 +20,8 @@ import (
 //     could form two clusters, and both would have a quorum of two hosts.
 //
 // A node stops being apart before it looks for its siblings, so of any two, at least one joins the
-// other. It looks in its own range, and wherever a sibling has greeted it from. Without a quorum a
-// host may run alone, and a node that finds no other host skips step 1.
+// other. It looks in its own range, and for the siblings in other ranges with which it has exchanged a
+// greeting. Without a quorum a host may run alone, and a node that finds no other host skips step 1.
 type admission struct {
 	apart atomic.Bool
 	done  chan struct{} // closed after step 2
@@ -52,11 +52,16 @@ func (c *Cluster) takesGossip() bool {
 
 func (c *Cluster) isSibling(p coordinator.Peer) bool { return c.agent.state().self.SameHost(p) }
 
+func (c *Cluster) isSiblingInOtherRange(p coordinator.Peer) bool {
+	index := portOf(p.Addr) - portOf(c.firstOwnAddr())
+	return c.isSibling(p) && (index < 0 || index >= c.cfg.Ports)
+}
+
 // admit ends step 1 of the admission, and returns after step 2. It may be called again, and concurrently.
 func (c *Cluster) admit() {
 	if c.admission.apart.CompareAndSwap(true, false) {
 		c.search.visitOwnHost()
-		c.search.visitCallers()
+		c.search.visitSiblings()
 		close(c.admission.done)
 	}
 	select {
@@ -77,11 +82,27 @@ func (c *Cluster) startWithOwnHost(ctx context.Context) error {
 	}
 }
 
+// greeted advances the admission with the greeting of a node that wants to join.
+func (c *Cluster) greeted(g greeting) {
+	switch {
+	case !c.isSibling(g.From):
+		c.admit()
+	case c.isApart() && c.isSiblingInOtherRange(g.From):
+		c.search.noteSibling(g.From)
+		if !g.Apart { // it is about to claim ids, and this node may be its only link to further ranges
+			c.search.visitAddr(g.From.Addr, g.From.Name)
+		}
+	}
+}
+
 // mayJoin advances the admission with the answer of a node that has connected back to this node's
 // port. It reports whether the two may be in a cluster now.
 func (c *Cluster) mayJoin(answer greeting) bool {
 	switch {
 	case answer.Apart:
+		if c.isSiblingInOtherRange(answer.From) {
+			c.search.noteSibling(answer.From)
+		}
 		return false
 	case !c.isSibling(answer.From):
 		c.admit()

@@ -120,19 +120,18 @@ func TestHostThatWasFoundIsNotSearchedAgain(t *testing.T) {
 	}
 }
 
-// secondRange returns the same host with other ports. It has both ranges in Join.
-func (h *host) secondRange() *host {
-	second := *h
-	second.cfg.Bind = h.ip + ":7010"
-	second.cfg.Join = []string{h.cfg.Bind, second.cfg.Bind}
-	return &second
+// withRange returns the same host with another first port. It has only the range of h in Join.
+func (h *host) withRange(port string) *host {
+	other := *h
+	other.cfg.Bind, other.cfg.Join = net.JoinHostPort(h.ip, port), []string{h.cfg.Bind}
+	return &other
 }
 
 func TestRangeIsSearchedUntilOneOfItsNodesIsAMember(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	a := w.hosts(0, "a")[0]
-	b := a.secondRange()
+	b := a.withRange("7010")
 	a.cfg.Quorum = 2 // keeps the node apart
 	apart := a.start()
 	searching := b.start()
@@ -149,7 +148,7 @@ func TestNodeJoinsASiblingThatHasGreetedItFromAnotherRange(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	a := w.hosts(0, "a")[0]
-	b := a.secondRange()
+	b := a.withRange("7010")
 	a.cfg.Quorum = 2 // keeps the node apart
 	apart := a.start()
 	b.start()
@@ -161,6 +160,41 @@ func TestNodeJoinsASiblingThatHasGreetedItFromAnotherRange(t *testing.T) {
 	if lines := w.logged(greeted); !strings.Contains(lines[0], greeted+"a#") {
 		t.Errorf("the node has joined the other host first: %q", lines)
 	}
+}
+
+// Two ranges know only of a third, whose node is still looking for other hosts.
+func TestRangesMeetThroughANodeThatIsApart(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	a := w.hosts(0, "a")[0]
+	joined := a.begin(a.cfg.Meeting(), a.listen())
+
+	if members := membersOf(a.withRange("7010").start()); len(members) != 2 {
+		t.Errorf("the second range starts with the members %v", members)
+	}
+	w.see(3, a.withRange("7020").start(), receive(t, joined, "the node of the first range"))
+}
+
+func TestNodeBehindAClosedPortDoesNotJoinThroughAnotherRange(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	hosts := w.hosts(0, "a", "b")
+	closed := hosts[0].withRange("7010")
+	closed.cfg.Join = append(closed.cfg.Join, hosts[1].cfg.Bind)
+	hosts[0].cfg.Join = append([]string{closed.cfg.Bind}, hosts[0].cfg.Join...)
+	a, b := hosts[0].start(), hosts[1].join()
+	w.see(2, a, b)
+	w.faults[b].Refuse(closed.cfg.Bind)
+
+	joined := closed.begin(closed.cfg.Meeting(), closed.listen())
+	w.awaitLog(closed.cfg.Bind+"; open that port and the rest of its range", 1)
+	a.Search()
+	if members := membersOf(a); len(members) != 2 {
+		t.Errorf("the members are %v", members)
+	}
+
+	w.faults[b].Refuse()
+	w.see(3, a, b, receive(t, joined, "the node whose port was opened"))
 }
 
 func TestNodeFindsOtherHostsThroughItsSibling(t *testing.T) {

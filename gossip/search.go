@@ -38,7 +38,7 @@ type search struct {
 	ownHost  seed
 	referral seed              // from a sibling; it is visited while this node is apart
 	foundAt  map[string]string // the name of a node in each range, by the first address of the range
-	callers  map[string]string // by address, the names of siblings in other ranges that found this node apart
+	siblings map[string]string // by address, the names of siblings in other ranges that could not be joined yet
 }
 
 type seed struct {
@@ -56,7 +56,7 @@ type lostNode struct {
 func newSearch(c *Cluster) *search {
 	s := &search{
 		c: c, ownHost: seed{addr: c.cfg.Bind}, again: make(chan struct{}, 1),
-		foundAt: map[string]string{}, callers: map[string]string{},
+		foundAt: map[string]string{}, siblings: map[string]string{},
 	}
 	for _, addr := range c.cfg.Join {
 		s.seeds = append(s.seeds, &seed{addr: addr})

@@ -94,22 +94,19 @@ func (s *search) visitOwnHost() {
 	}
 }
 
-// noteCaller remembers a sibling that cannot join this node yet, unless visitOwnHost will find it.
-func (s *search) noteCaller(p coordinator.Peer) {
-	if slices.Contains(s.c.cfg.portRange(s.c.firstOwnAddr()), p.Addr) {
-		return
-	}
+// noteSibling remembers a sibling in another range, where visitOwnHost does not look.
+func (s *search) noteSibling(p coordinator.Peer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.callers[p.Addr] = p.Name
+	s.siblings[p.Addr] = p.Name
 }
 
-// visitCallers joins the siblings that noteCaller has remembered. They may be missing from Config.Join.
-func (s *search) visitCallers() {
+// visitSiblings joins the nodes that noteSibling has remembered.
+func (s *search) visitSiblings() {
 	s.mu.Lock()
-	callers := maps.Clone(s.callers)
+	names := maps.Clone(s.siblings)
 	s.mu.Unlock()
-	visitAll(slices.Collect(maps.Keys(callers)), func(addr string) result { return s.visitAddr(addr, callers[addr]) })
+	visitAll(slices.Collect(maps.Keys(names)), func(addr string) result { return s.visitAddr(addr, names[addr]) })
 }
 
 func (s *search) visitRange(first string) []result {
