@@ -8,7 +8,7 @@ linters:
   default: standard
 
 issues:
-  # Only lines that changed since the first release are reported. Git follows moved files.
-  new-from-rev: 419bacc
+  # Only lines that changed since 0.10 are reported. Git follows moved files.
+  new-from-rev: b10c9d40
   max-issues-per-linter: 0
   max-same-issues: 0
