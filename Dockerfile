@@ -4,7 +4,7 @@
 #
 # It has the command and CA certificates, and no shell. See docs/install.md.
 # Only BuildKit sets BUILDPLATFORM and TARGETARCH. Without it, the image is for the engine's platform.
-FROM --platform=${BUILDPLATFORM:-linux} docker.io/library/golang:1.26 AS build
+FROM --platform=${BUILDPLATFORM:-linux} docker.io/library/golang:1.27 AS build
 ARG TARGETARCH
 ARG VERSION
 WORKDIR /src

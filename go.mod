@@ -1,6 +1,6 @@
 module highlander
 
-go 1.26
+go 1.27
 
 require (
 	github.com/hashicorp/memberlist v0.7.0 // older ones panic or exhaust memory on malformed messages

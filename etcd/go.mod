@@ -1,6 +1,6 @@
 module highlander/etcd
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/coreos/go-semver v0.3.0

@@ -1,6 +1,6 @@
 module highlander/examples
 
-go 1.26.0
+go 1.27.0
 
 // The server of all tests. In the etcd module, its requirements would raise those of users.
 tool go.etcd.io/etcd/server/v3

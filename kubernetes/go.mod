@@ -1,6 +1,6 @@
 module highlander/kubernetes
 
-go 1.26.0
+go 1.27.0
 
 require (
 	golang.org/x/oauth2 v0.23.0

@@ -1,6 +1,6 @@
 module highlander/mysql
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/go-sql-driver/mysql v1.10.2 // GHSA-9qjq-77h9-895w

@@ -1,6 +1,6 @@
 module highlander/nats
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/nats-io/nats.go v1.56.0 // older ones trust the server addresses that arrive before the TLS handshake

@@ -1,6 +1,6 @@
 module highlander/postgres
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/jackc/pgpassfile v1.0.0

@@ -1,6 +1,6 @@
 module highlander/packaging/image
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/opencontainers/go-digest v1.0.0
