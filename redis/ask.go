@@ -218,13 +218,13 @@ const maxPeers = 6
 // announced normalizes an address as a node of a Redis Cluster announces it. An IPv6 address
 // may lack its brackets, and an empty host stands for that of the informant.
 func announced(addr, informant string) string {
-	colon := strings.LastIndex(addr, ":")
-	if colon < 0 {
+	host, port, ok := strings.CutLast(addr, ":")
+	if !ok {
 		return addr
 	}
-	host := strings.Trim(addr[:colon], "[]")
+	host = strings.Trim(host, "[]")
 	if host == "" {
 		host, _, _ = net.SplitHostPort(informant)
 	}
-	return net.JoinHostPort(host, addr[colon+1:])
+	return net.JoinHostPort(host, port)
 }

@@ -21,10 +21,8 @@ func (p Peer) SameHost(q Peer) bool {
 
 // IP returns Addr without its port.
 func (p Peer) IP() string {
-	if colon := strings.LastIndexByte(p.Addr, ':'); colon >= 0 {
-		return p.Addr[:colon]
-	}
-	return p.Addr
+	ip, _, _ := strings.CutLast(p.Addr, ":")
+	return ip
 }
 
 // CountHosts returns the number of distinct hosts that the nodes run on.
