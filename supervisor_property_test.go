@@ -328,8 +328,7 @@ func playTree(root *modelNode, exits []exit, edits map[int]edit) (problem string
 		if len(workers) == 0 {
 			continue
 		}
-		time.Sleep(e.after)
-		synctest.Wait()
+		synctest.Sleep(e.after)
 		worker := workers[e.worker%len(workers)]
 		select {
 		case actual.exits[worker] <- e:

@@ -87,8 +87,7 @@ func (w *world) noteStart(ctx context.Context, name string) {
 func (w *world) until(text string) {
 	d, err := time.ParseDuration(text)
 	must(w.t, err)
-	time.Sleep(time.Until(w.begin.Add(d)))
-	synctest.Wait()
+	synctest.Sleep(time.Until(w.begin.Add(d)))
 }
 
 func (w *world) status() Status {

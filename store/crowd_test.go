@@ -45,8 +45,7 @@ func TestRestingNodesReconnectLastUnlessTheyAreAsked(t *testing.T) {
 		time.Sleep(5 * time.Second)
 
 		b.server.Refuse(errors.New("the server restarts"))()
-		time.Sleep(100 * time.Millisecond)
-		synctest.Wait()
+		synctest.Sleep(100 * time.Millisecond)
 		waiting := 0
 		for node, s := range standbys {
 			if !s.resting.Load() {

@@ -110,8 +110,7 @@ func TestIdlePollerReadsOncePerIntervalAndNoIDs(t *testing.T) {
 			t.Errorf("the delay is %v", first.Delay)
 		}
 		shared.locked(func() { shared.reads, shared.rowsRead = 0, 0 })
-		time.Sleep(10 * store.DefaultPollInterval)
-		synctest.Wait()
+		synctest.Sleep(10 * store.DefaultPollInterval)
 		if shared.reads != 10 || shared.rowsRead != 10 {
 			t.Errorf("in 10 intervals there were %d reads of %d rows", shared.reads, shared.rowsRead)
 		}

@@ -22,8 +22,7 @@ func TestNextReplicaContinuesAtTheCursor(t *testing.T) {
 			if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(10 * pollInterval)
-			synctest.Wait()
+			synctest.Sleep(10 * pollInterval)
 		}
 		write("")
 

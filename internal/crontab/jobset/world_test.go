@@ -134,8 +134,7 @@ func hourly(id string, d time.Duration) Job {
 func (w *world) until(text string) {
 	d, err := time.ParseDuration(text)
 	must(w.t, err)
-	time.Sleep(time.Until(w.begin.Add(d)))
-	synctest.Wait()
+	synctest.Sleep(time.Until(w.begin.Add(d)))
 }
 
 // expectStarts compares the starts so far, sorted.

@@ -65,8 +65,7 @@ func (w *world) play(s Story) *Journal {
 		if !s.IsAimed { // it would wait for the end of an outage
 			w.takeSnapshot()
 		}
-		time.Sleep(event.Aim.delay(now()))
-		synctest.Wait()
+		synctest.Sleep(event.Aim.delay(now()))
 
 		from := now()
 		event.Action.do(w)
