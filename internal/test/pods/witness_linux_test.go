@@ -33,9 +33,14 @@ func (c *cluster) startWitness(t *testing.T) *witness {
 	w := &witness{changed: make(chan struct{})}
 	var receiving sync.WaitGroup
 	receiving.Go(func() {
-		for reports := json.NewDecoder(conn); ; {
+		for packet := make([]byte, 1<<16); ; {
+			n, err := conn.Read(packet)
+			if err != nil {
+				return
+			}
 			var run Run
-			if reports.Decode(&run) != nil {
+			if err := json.Unmarshal(packet[:n], &run); err != nil {
+				t.Errorf("the report %q: %v", packet[:n], err)
 				return
 			}
 			w.add(run)
