@@ -53,6 +53,9 @@ func execMain() {
 	if err == nil {
 		err = syscall.Exec(path, args, os.Environ())
 	}
+	if script, ok := (Command{Path: path, Args: args}).AsScript(err); ok {
+		err = syscall.Exec(script.Path, script.Args, os.Environ())
+	}
 	_, _ = fmt.Fprintln(os.Stderr, "highlander:", &exec.Error{Name: path, Err: err})
 	os.Exit(126) // a shell's exit code for a command that cannot be executed
 }

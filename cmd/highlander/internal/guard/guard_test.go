@@ -469,6 +469,22 @@ func TestCommandThatCannotBeStarted(t *testing.T) {
 	want(t, await(t, g.inBackground(t.Context(), Command{Path: path, Args: []string{"true"}})), 0, nil)
 }
 
+func TestScriptWithoutInterpreterLineRunsInTheShell(t *testing.T) {
+	g, dir := startGuard(t), t.TempDir()
+	if err := os.WriteFile(dir+"/script", []byte("exit $(($1 + $#))\n\x00"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir)
+	args := []string{"script", "40", "a b"}
+	for _, cmd := range []Command{
+		{Path: "script", Args: args},
+		{Path: "./script", Args: args, Dir: dir},
+		{Path: guardproc.Self(), Args: append([]string{"helper", guardproc.ExecMode, dir + "/script"}, args...)}, // socket activation
+	} {
+		want(t, await(t, g.inBackground(t.Context(), cmd)), 42, nil)
+	}
+}
+
 // How late the last process of a command is gone after its deadline: what the margin has
 // to be compared with that users of deadlines leave.
 func BenchmarkDeadlineToGone(b *testing.B) {

@@ -48,7 +48,11 @@ func (l *launch) start() launchResult {
 		return launchResult{err: err}
 	}
 	l.setCurrentPath(command.Path)
-	return fork(command, l.files(), l.order.Cgroup)
+	result := fork(command, l.files(), l.order.Cgroup)
+	if script, ok := command.AsScript(result.err); ok {
+		return fork(script, l.files(), l.order.Cgroup)
+	}
+	return result
 }
 
 // setCurrentPath records the path that the next system call accesses, so that the event loop can report
