@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -287,16 +286,6 @@ func (n *cronNode) reportStarted(ctx context.Context, pid int) {
 }
 
 // jobEnviron returns the environment of one run of a job.
-//
-// A job of another user inherits only variables that are known to be harmless: the credentials of
-// the cluster can be in many, such as HIGHLANDER_CLUSTER and PGPASSWORD.
 func jobEnviron(j cronhost.Job, lease highlander.LeaseInfo, tick time.Time) []string {
-	inherited := os.Environ()
-	if user := j.Command.User; user != nil && int(user.UID) != os.Geteuid() {
-		inherited = slices.DeleteFunc(inherited, func(variable string) bool {
-			name, _, _ := strings.Cut(variable, "=")
-			return !slices.Contains([]string{"PATH", "TZ", "LANG", "LANGUAGE"}, name) && !strings.HasPrefix(name, "LC_")
-		})
-	}
-	return leaseEnvironFrom(inherited, lease, append(slices.Clip(j.Env), "HIGHLANDER_TICK="+tick.Format(time.RFC3339))...)
+	return leaseEnvironFrom(j.Environ(), lease, append(slices.Clip(j.Env), "HIGHLANDER_TICK="+tick.Format(time.RFC3339))...)
 }
