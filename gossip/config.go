@@ -80,10 +80,10 @@ type Config struct {
 	Keys [][]byte
 
 	// KeyFile names a file that has the keys, in place of Keys: one per line, base64
-	// or hex; a '#' begins a comment. A file that all users can read causes a warning,
-	// and one that they can write an error. It is read every second, so keys can be
-	// changed while the node runs. If it is invalid then, the error is logged and the
-	// keys stay as they are.
+	// or hex; a '#' begins a comment. A file that all users can write is refused. So is a
+	// file that they can read, unless it is mounted read-only into a container. It is read
+	// every second, so keys can be changed while the node runs. If it is invalid then, the
+	// error is logged and the keys stay as they are.
 	KeyFile string
 
 	// Expect is how many nodes must be there, this one included, before Join

@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"regexp"
 	"runtime"
 	"strings"
 
 	"highlander/internal/connect/clusterurl"
 	"highlander/internal/connect/smallfile"
+	"highlander/internal/sys/container"
 )
 
 // KeyEnv is the name of the environment variable from which [ParseURL] takes the encryption keys if
@@ -32,7 +34,7 @@ func keysFromEnv() ([][]byte, error) {
 	return keys, nil
 }
 
-// readKeyFile returns the keys in a file, at least one. It refuses a file that all users can write.
+// readKeyFile returns the keys in a file, at least one. It refuses a file that all users can read or write.
 func readKeyFile(path string) ([][]byte, error) {
 	text, err := smallfile.Read(path, smallfile.MaxSecret)
 	if detail := new(fs.PathError); errors.As(err, &detail) {
@@ -44,7 +46,25 @@ func readKeyFile(path string) ([][]byte, error) {
 	if mode := keyFileMode(path); mode&0o002 != 0 {
 		return nil, fmt.Errorf("its mode is %04o, all users can replace the keys; run: chmod 600 %s", mode, path)
 	}
+	if isPublic(path) {
+		return nil, fmt.Errorf("all users can read it, and so control the cluster; mount it read-only if this is a container, or run: chmod o-r %s", path)
+	}
 	return parseKeys(string(text))
+}
+
+// isPublic reports whether all users can reach and read a file.
+func isPublic(path string) bool {
+	path, _ = filepath.Abs(smallfile.Locate(smallfile.ExpandHome(path))) // the file has just been read
+	path, _ = filepath.EvalSymlinks(path)
+	if keyFileMode(path)&0o004 == 0 || container.MountsReadOnly(path) {
+		return false
+	}
+	for dir := filepath.Dir(path); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if keyFileMode(dir)&0o001 == 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // keyFileMode returns the permissions of a file, or zero if they are unknown, as on Windows.
@@ -54,15 +74,6 @@ func keyFileMode(path string) fs.FileMode {
 		return 0
 	}
 	return info.Mode().Perm()
-}
-
-// warnIfExposed warns of a key file that all users can read, or that its group can write. That is
-// no error, because Kubernetes mounts a Secret with mode 0644.
-func (k *keys) warnIfExposed() {
-	if mode := keyFileMode(k.path); mode&0o024 != 0 {
-		k.log.Warn("other users have access to the key file", "file", k.path, "mode", fmt.Sprintf("%04o", mode),
-			"remedy", "chmod 600, or in Kubernetes defaultMode: 0440 and an fsGroup")
-	}
 }
 
 // isKeyItself reports whether a key was given in place of a path. Many paths are valid base64

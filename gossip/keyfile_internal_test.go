@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/hex"
-	"log/slog"
+	"errors"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"highlander/internal/connect/smallfile"
+	"highlander/internal/test/suite"
 )
 
 // sampleKey has '+', '/' and padding in base64.
@@ -92,19 +93,26 @@ func TestMisplacedKeyIsNotShown(t *testing.T) {
 	}
 }
 
-func TestExposedKeyFileIsUsedWithAWarning(t *testing.T) {
+func TestKeyFileThatAllUsersCanReadIsRefused(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("the mode says nothing on Windows")
 	}
-	for mode, warns := range map[os.FileMode]bool{0o600: false, 0o440: false, 0o644: true, 0o660: true} {
-		path := filepath.Join(t.TempDir(), "key")
-		if os.WriteFile(path, []byte(hex.EncodeToString(sampleKey)), 0o600) != nil || os.Chmod(path, mode) != nil {
-			t.Fatal("cannot write", path)
-		}
-		var log bytes.Buffer
-		k, err := newKeys(t.Context(), Config{KeyFile: path}, slog.New(slog.NewTextHandler(&log, nil)))
-		if err != nil || len(k.list) != 1 || strings.Contains(log.String(), "level=WARN") != warns {
-			t.Errorf("mode %04o: %v; the log is %q", mode, err, &log)
+	dir, err := os.MkdirTemp("/tmp", "key") // other users cannot enter t.TempDir
+	suite.Must(t, err)
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	path, link := filepath.Join(dir, "key"), filepath.Join(t.TempDir(), "link")
+	suite.Must(t, errors.Join(os.WriteFile(path, []byte(hex.EncodeToString(sampleKey)), 0o600), os.Symlink(path, link)))
+
+	for _, test := range []struct {
+		dir, file os.FileMode
+		isRefused bool
+	}{{0o755, 0o600, false}, {0o755, 0o440, false}, {0o755, 0o644, true}, {0o711, 0o404, true}, {0o750, 0o644, false}} {
+		suite.Must(t, errors.Join(os.Chmod(dir, test.dir), os.Chmod(path, test.file)))
+		for _, name := range []string{path, link} {
+			_, err := ParseURL("gossip://?key-file=" + name)
+			if (err != nil) != test.isRefused || err != nil && !strings.HasSuffix(err.Error(), "chmod o-r "+name) {
+				t.Errorf("%s with mode %04o in a directory with mode %04o: %v", name, test.file, test.dir, err)
+			}
 		}
 	}
 }

@@ -53,7 +53,6 @@ func newKeys(ctx context.Context, cfg Config, log *slog.Logger) (*keys, error) {
 		if list, err = readKeyFile(k.path); err != nil {
 			return nil, fmt.Errorf("gossip: key-file %s: %w", k.path, err)
 		}
-		k.warnIfExposed()
 	}
 	k.use(list)
 	return k, nil
@@ -79,7 +78,6 @@ func (k *keys) watch(ctx context.Context) {
 		case err != nil:
 		case k.use(list):
 			k.log.Info("changed the keys", "file", k.path, "keys", len(list), "first", fingerprint(list[0]))
-			k.warnIfExposed()
 			problem = ""
 		case problem != "":
 			k.log.Info("the key file is in order again", "file", k.path)

@@ -3,7 +3,7 @@ package gossip
 import (
 	"log/slog"
 
-	"highlander/gossip/internal/container"
+	"highlander/internal/sys/container"
 )
 
 // logIfLocal tells that a node without Bind and Join cannot find nodes elsewhere. Containers

@@ -223,9 +223,10 @@ func (f *cronFlags) parseFile(cmd *cobra.Command) error {
 	}
 
 	data, err := f.tab.Load()
-	if err != nil {
+	if err != nil && !errors.As(err, new(cronhost.ExposedError)) {
 		return cli.UsageErrorf("--file: %w", err)
 	}
+	f.refuse(err)
 	f.content = data
 	f.jobs, f.warnings, err = f.tab.Parse(data)
 	f.refuse(cronhost.SplitErrors(err)...)

@@ -47,7 +47,13 @@ type File struct {
 	mount fileMount // set by Load
 }
 
-// Load reads the file for the first time.
+// ExposedError refuses a crontab that other users can change.
+type ExposedError string
+
+func (e ExposedError) Error() string { return string(e) }
+
+// Load reads the file for the first time. With an [ExposedError] it also returns the content, so that its
+// other refusals can be listed.
 func (f *File) Load() ([]byte, error) {
 	f.mount = mountOf(f.Path)
 	return f.read()
@@ -64,7 +70,7 @@ func (f *File) read() ([]byte, error) {
 	if len(data) > maxSize {
 		return nil, fmt.Errorf("%s is too large; at most %d bytes are allowed", f.Path, maxSize)
 	}
-	return data, err
+	return data, cmp.Or(err, checkWriters(file))
 }
 
 // Parse returns the jobs of a crontab, whose ids lack its name. The error joins one error for each bad line
@@ -140,18 +146,10 @@ func (f *File) joinErrors(errs []error) error {
 	return errors.Join(named...)
 }
 
-// exposure is a way in which another user of the host could change a crontab.
-type exposure struct{ cause, remedy string }
-
 // LogJobs logs the ids that were derived, and what may not work as the author of the jobs expects.
 func (f *File) LogJobs(log *slog.Logger, jobs []Job, warnings []string) {
 	for _, warning := range warnings {
 		log.Warn("check the crontab", "file", f.Path, "warning", warning)
-	}
-
-	// Unlike cron, highlander runs such a file.
-	if e, found := findExposure(f.Path); found {
-		log.Warn("other users can change the crontab, and so run commands as highlander's user", "file", f.Path, "cause", e.cause, "remedy", e.remedy)
 	}
 
 	for _, job := range jobs {

@@ -3,79 +3,55 @@
 package cronhost
 
 import (
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
-	"strings"
+	"strconv"
 	"syscall"
 
-	"golang.org/x/sys/unix"
+	"highlander/internal/sys/container"
 )
 
-// maxLinks is how many symbolic links Linux follows in a path.
-const maxLinks = 40
-
-// findExposure returns how a user other than root and highlander's own could replace the content of a
-// file. That takes the rights to the file, or to a directory or link on the way to it.
-//
-// It follows the path name by name, as the kernel does. Cleaning the path first would be wrong for a ".."
-// that follows a link.
-func findExposure(file string) (_ exposure, found bool) {
-	if !filepath.IsAbs(file) {
-		cwd, _ := os.Getwd() // the file has just been read from there
-		file = cwd + "/" + file
+// checkWriters returns an [ExposedError] if other users can edit an open crontab, or own the link to it.
+// The directories need no check, because whatever another user puts there belongs to that user.
+func checkWriters(file *os.File) error {
+	path := file.Name()
+	opened, err := file.Stat() // the path may already lead to another file
+	if err != nil {
+		return err
+	}
+	link, err := os.Lstat(path)
+	if err != nil {
+		return err
 	}
 
-	dir, names := "/", strings.Split(file, "/") // the first name is empty, and stands for the root
-	for links := 0; len(names) > 0 && links <= maxLinks; {
-		path := filepath.Join(dir, names[0])
-		names = names[1:]
-		info, err := os.Lstat(path)
-		if err != nil { // such as the target of /dev/stdin for a pipe
-			break
+	for _, info := range []fs.FileInfo{opened, link} {
+		if problem := exposureOf(path, info); problem != "" && !container.MountsReadOnly(path) {
+			return ExposedError(problem)
 		}
-		if e, found := exposureOf(path, info); found {
-			return e, true
-		}
-
-		target, err := os.Readlink(path)
-		if err != nil { // it is no link
-			dir = path
-			continue
-		}
-		if filepath.IsAbs(target) {
-			dir = "/"
-		}
-		names = append(strings.Split(target, "/"), names...)
-		links++
 	}
-	return exposure{}, false
+	return nil
 }
 
-// exposureOf checks the owner and the mode of one file, directory or link.
-func exposureOf(path string, info fs.FileInfo) (_ exposure, found bool) {
-	stat, mode, self := info.Sys().(*syscall.Stat_t), info.Mode(), os.Geteuid()
-	remedy := "run a copy from a directory that only root can write, such as /etc/highlander"
-	if mode.IsRegular() { // others may depend on their rights to a directory or a link
-		remedy = fmt.Sprintf("apply chown %d and chmod go-w to that file, or %s", self, remedy)
-	}
-	if stat.Uid != 0 && int(stat.Uid) != self {
-		return exposure{fmt.Sprintf("%s belongs to uid %d", path, stat.Uid), remedy}, true
+// exposureOf returns how another user could change a file or link, with the remedy, or "". Root trusts only itself
+// and the caller of sudo. Other users may run the file of a deploy user or group.
+func exposureOf(path string, info fs.FileInfo) string {
+	stat, mode, isRoot := info.Sys().(*syscall.Stat_t), info.Mode(), os.Geteuid() == 0
+	isTrusted := func(id uint32, callerEnv string) bool {
+		return !isRoot || id == 0 || strconv.Itoa(int(id)) == os.Getenv(callerEnv)
 	}
 
-	writers := mode.Perm() & 0o022
-	if self != 0 && int(stat.Gid) == os.Getegid() { // many systems give each user a group, and a umask of 002
-		writers &^= 0o020
-	}
 	switch {
-	case writers == 0:
-	case mode&(fs.ModeSymlink|fs.ModeDevice) != 0: // the mode of a link means nothing, and a device is not edited
-	case mode.IsDir() && mode&fs.ModeSticky != 0: // as in /tmp, only the owner of an entry can replace it
-	case mode.IsDir() && errors.Is(unix.Access(path, unix.W_OK), unix.EROFS): // Kubernetes mounts a ConfigMap with mode 0777
-	default:
-		return exposure{fmt.Sprintf("%s has the mode %04o", path, mode.Perm()), remedy}, true
+	case mode&fs.ModeDevice != 0: // such as /dev/null
+	case !isTrusted(stat.Uid, "SUDO_UID"):
+		chown := "chown"
+		if mode&fs.ModeSymlink != 0 {
+			chown = "chown -h"
+		}
+		return fmt.Sprintf("%s belongs to uid %d, who could run commands as root; start highlander as that user, mount the file read-only if this is a container, or run: %s root %[1]s", path, stat.Uid, chown)
+	case mode&fs.ModeSymlink != 0: // its mode means nothing
+	case mode&0o002 != 0, mode&0o020 != 0 && !isTrusted(stat.Gid, "SUDO_GID"):
+		return fmt.Sprintf("%s has the mode %04o, so other users could run commands as highlander's user; run: chmod go-w %[1]s", path, mode.Perm())
 	}
-	return exposure{}, false
+	return ""
 }

@@ -1,4 +1,6 @@
 package cronhost
 
-// findExposure finds nothing, because no crontab runs on Windows.
-func findExposure(string) (_ exposure, found bool) { return exposure{}, false }
+import "os"
+
+// checkWriters refuses nothing, because no crontab runs on Windows.
+func checkWriters(*os.File) error { return nil }

@@ -6,16 +6,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
-	"highlander/gossip"
 	"highlander/internal/test/suite"
-)
-
-const (
-	exposedCrontab = "other users can change the crontab"
-	openCluster    = "the cluster has no key"
 )
 
 func needRootForUsers(t *testing.T) {
@@ -25,51 +18,52 @@ func needRootForUsers(t *testing.T) {
 	}
 }
 
-func TestCrontabThatOthersCanChangeWarnsAtTheStartAndAtEachReload(t *testing.T) {
+func TestCrontabThatOthersCanChangeIsRefusedAtTheStartAndAtAReload(t *testing.T) {
 	t.Parallel()
-	file := writeFile(t, "crontab", "@daily true\n", 0o600)
-	must(t, os.Chmod(file, 0o666))
-	p := start(t, "cron", "--id", "shop", "--file", file, "--cluster", patientAlone)
-	p.stderr.next("level=WARN", exposedCrontab, file+" has the mode 0666", "chmod go-w")
-
-	must(t, os.WriteFile(file, []byte("@hourly true\n"), 0))
-	p.stderr.next("the crontab was reloaded")
-	p.stderr.next("level=WARN", exposedCrontab)
+	file := writeFile(t, "crontab", "@daily true\n", 0o666)
+	for _, args := range [][]string{{"cron"}, {"cron", "next"}} {
+		code, _, stderr := execute(t, append(args, "--file", file)...)
+		if code != 2 || !strings.Contains(stderr, "run: chmod go-w "+file) || !strings.Contains(stderr, "needs an id comment") {
+			t.Errorf("%s exits with %d, and does not list both refusals: %s", args, code, stderr)
+		}
+	}
 
 	must(t, os.Chmod(file, 0o644))
-	p.signal(syscall.SIGUSR2)
-	p.stderr.next("the crontab was reloaded")
-	p.signal(syscall.SIGTERM)
-	p.exits(0)
-	if count := p.stderr.count(exposedCrontab); count != 2 {
-		t.Errorf("it has warned %d times, want 2", count)
+	p := start(t, "cron", "--id", "shop", "--file", file, "--cluster", patientAlone)
+	p.stderr.next("the crontab has a job")
+	must(t, os.Chmod(file, 0o666))
+	must(t, os.WriteFile(file, []byte("@reboot echo edited\n"), 0))
+	p.stderr.next("level=ERROR", "the old one is still running", file+" has the mode 0666")
+	if p.stderr.count("the crontab was reloaded") > 0 {
+		t.Error("the edit was loaded")
 	}
+
+	must(t, os.Chmod(file, 0o644))
+	p.stderr.next("job output", "edited")
 }
 
-// The default cluster has fixed ports, so the test needs a network of its own.
-func TestKeyProtectsTheDefaultCluster(t *testing.T) {
+// ProtectSystem=strict makes a mount read-only too, but only for the unit.
+func TestOnlyAContainersReadOnlyMountExcusesTheOwnerAndMode(t *testing.T) {
 	t.Parallel()
-	suite.Need(t, "network", exec.CommandContext(t.Context(), "unshare", "--net", "ip", "link", "set", "lo", "up").Run())
-	needRootForUsers(t)
-	file := writeFile(t, "crontab", "@daily root true\n", 0o600)
-	const script = `ip link set lo up
-		"$0" cron --id shop --system --file "$1" --cluster gossip:// &
-		until "$0" cron list shop >/dev/null 2>&1; do sleep 0.1; done
-		env -u ` + gossip.KeyEnv + ` "$0" cron pause shop >/dev/null && echo paused || echo refused
-		kill $!; wait`
-
-	for key, want := range map[string]string{"": "paused", gossip.KeyEnv + "=" + strings.Repeat("ab", 32): "refused"} {
-		t.Run(want, func(t *testing.T) {
-			t.Parallel()
-			p := newProcess(t, "unshare", []string{"--net", "sh", "-c", script, binary(t), file})
-			p.cmd.Env = append(p.cmd.Env, strings.Fields(key)...)
-			p.start()
-			p.exits(0)
-			warns := p.stderr.count(openCluster) == 1 && p.stderr.count(gossip.KeyEnv) > 0
-			if got := strings.TrimSpace(p.stdout.all()); got != want || warns != (key == "") {
-				t.Errorf("a user without the key has %s the crontab, and the log is:\n%s", got, p.stderr.all())
-			}
-		})
+	suite.Need(t, "mount-namespace", exec.CommandContext(t.Context(), "unshare", "--mount", "true").Run())
+	const setUp = `mount -t tmpfs none /run; mkdir /run/app; mount -t tmpfs none /run/app; cd /run/app
+		echo '@daily true' >crontab; chown 4242 crontab; head -c 32 /dev/urandom | base64 >key; chmod 644 key
+		export container=test
+		`
+	const start = `; exec "$0" cron --id shop --file crontab --cluster 'gossip://127.0.0.1:0?key-file=key'`
+	for script, isRefused := range map[string]bool{
+		"mount -o remount,ro /run/app": false,
+		"true":                         true,
+		"mount -o remount,ro /run/app; mkdir -p /run/systemd/system": true,
+	} {
+		p := newProcess(t, "unshare", []string{"--mount", "sh", "-ec", setUp + script + start, binary(t)})
+		p.start()
+		if isRefused {
+			p.stderr.nextEach("chown root crontab", "chmod o-r key")
+			p.exits(2)
+		} else {
+			p.stderr.next("this one starts the cluster")
+		}
 	}
 }
 

@@ -1,4 +1,4 @@
-// Package container detects whether this process runs in a container.
+// Package container detects whether this process runs in a container, and which files were mounted into it.
 package container
 
 import (
