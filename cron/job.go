@@ -93,8 +93,8 @@ type Job struct {
 
 	// Retries is how many times a run that failed or timed out is tried again. The first pause is
 	// RetryDelay (DefaultRetryDelay if zero), and each further pause is twice as long, up to an
-	// hour. If the job moves to another node, the retries continue there. The remaining retries are
-	// given up when the next tick is due.
+	// hour. If the job moves to another node, the retries continue there. A failure is final if its
+	// retry would not start before the next tick.
 	Retries    int
 	RetryDelay time.Duration
 

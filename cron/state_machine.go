@@ -1,6 +1,7 @@
 package cron
 
 import (
+	"cmp"
 	"crypto/rand"
 	"log/slog"
 	"slices"
@@ -374,36 +375,43 @@ func (m *stateMachine) endAttempt(now time.Time, run *entry, end attemptEnd) {
 	m.countFailure(run)
 	m.changed = true
 
-	attrs := []any{"tick", m.format(run.Tick.time()), "attempt", run.Attempts, "duration", end.took.Round(time.Millisecond)}
-	if end.background != "" {
-		attrs = append(attrs, "background", end.background)
-	}
-	if end.outcome == Succeeded {
-		m.log.Info("run succeeded", attrs...)
-		m.closeRun(run)
-		return
-	}
-
 	if m.isReplacedAtTakeOver(run) {
-		m.log.Info("run has ended with its holder, and the next holder starts another", attrs...)
+		m.log.Info("run has ended with its holder, and the next holder starts another", m.attrsOf(run)...)
 		m.dropRun(run)
 		return
 	}
 
-	attrs = append(attrs, "outcome", end.outcome, "ran_on", run.Node, "error", end.cause)
 	pause, again := m.plan.retryPause(run)
-	// With Job.Overlap, a failed run is not retried once a later run has started.
-	replaced := run != m.Run && end.outcome != Interrupted
-	if !again || replaced || run.Final {
-		m.log.Error("run did not succeed", attrs...)
+	if end.outcome == Succeeded || !again || !m.canStartAgain(run, now.Add(pause)) {
 		m.closeRun(run)
 		return
 	}
 
-	m.log.Warn("run did not succeed; it will be tried again", append(attrs, "pause", pause)...)
+	m.log.Warn("run did not succeed; it will be tried again", append(m.attrsOf(run), "pause", pause)...)
 	if run == m.Run {
 		m.RetryAt = milliOf(now.Add(pause))
 	}
+}
+
+// canStartAgain reports whether another attempt of run could start at the given time. A retry gives
+// way to a later tick or run, but the rerun of an interrupted attempt does not.
+func (m *stateMachine) canStartAgain(run *entry, at time.Time) bool {
+	if run.Final || m.Paused {
+		return false
+	}
+	return run.Outcome == Interrupted || run == m.Run && !isDue(m.Next, at)
+}
+
+// attrsOf describes the last attempt of a run for the log.
+func (m *stateMachine) attrsOf(run *entry) []any {
+	attrs := []any{"tick", m.format(run.Tick.time()), "attempt", run.Attempts, "duration", run.end().took}
+	if run.Background != "" {
+		attrs = append(attrs, "background", run.Background)
+	}
+	if run.Outcome != Succeeded {
+		attrs = append(attrs, "outcome", run.Outcome, "ran_on", run.Node, "error", cmp.Or(run.cause, run.Error))
+	}
+	return attrs
 }
 
 // retryPause reports whether a run whose last attempt did not succeed gets another attempt, and
@@ -428,10 +436,19 @@ func (m *stateMachine) closeRun(run *entry) {
 		m.record(run.asMissed())
 		m.notRun = append(m.notRun, run.asMissed())
 	} else {
+		m.logResult(run)
 		m.record(*run)
 		m.noteEnd(*run, false)
 	}
 	m.dropRun(run)
+}
+
+func (m *stateMachine) logResult(run *entry) {
+	if run.Outcome == Succeeded {
+		m.log.Info("run succeeded", m.attrsOf(run)...)
+	} else {
+		m.log.Error("run did not succeed", m.attrsOf(run)...)
+	}
 }
 
 // noteEnd adds the final result of a run to m.ended. After the next save, the holder passes the

@@ -37,6 +37,7 @@ func TestTenResultsFitWithLongNamesAndErrors(t *testing.T) {
 		for range 2 * MaxResults {
 			m.handleRequest(now, newRequest(actionTrigger))
 			now = now.Add(1000 * time.Hour)
+			m.setLast(m.plan, now)
 			m.endOwnAttempt(now, *m.Run, attemptEnd{outcome: Failed, took: 1000 * time.Hour, cause: strings.Repeat(filler, 5000)})
 			m.Run.Late = m.Run.Millis
 			data, err := m.encode()
