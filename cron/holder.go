@@ -350,7 +350,7 @@ func (h *holder) dueSince() time.Time {
 	if h.plan.kind.RunsAtTakeOver && !h.Run.Manual {
 		return time.Time{}
 	}
-	return h.Run.Tick.time()
+	return h.Run.dueAt()
 }
 
 // leaveAttemptToNextHolder undoes the attempt that is prepared but not started, and saves the

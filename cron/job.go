@@ -132,7 +132,8 @@ func (timeoutError) Timeout() bool        { return true }
 
 // TickOf returns the planned time of the run whose context is ctx, in the job's zone. For a run
 // that [Client.Trigger] has started, it returns the time of the trigger, and for @reboot the time
-// at which the run began. For any other context, it returns the zero time.
+// at which the run began. For any other context, it returns the zero time. To run a past tick again,
+// use [Client.TriggerTick].
 func TickOf(ctx context.Context) time.Time {
 	return cronline.AttemptOf(ctx).Tick
 }

@@ -78,7 +78,7 @@ func (m *stateMachine) rerunEarlier(now time.Time) {
 	case run == nil:
 	case m.Paused || !m.plan.Overlap:
 		m.closeRun(run)
-	case m.takeSlotIfNeeded(now, run.Tick.time()):
+	case m.takeSlotIfNeeded(now, run.dueAt()):
 		m.prepareRun(now, run)
 	}
 }

@@ -119,9 +119,9 @@ func (m *stateMachine) runsToAnnounce(now time.Time) []cronline.AnnouncedRun {
 	for _, run := range m.runsInProgress() {
 		switch {
 		case !m.awaitsReport():
-			runs = append(runs, cronline.AnnouncedRun{Tick: run.Tick.time(), Started: run.started()})
+			runs = append(runs, cronline.AnnouncedRun{Tick: run.dueAt(), Started: run.started()})
 		case m.plan.Rerun && !m.Paused:
-			runs = append(runs, cronline.AnnouncedRun{Tick: run.Tick.time()})
+			runs = append(runs, cronline.AnnouncedRun{Tick: run.dueAt()})
 		}
 	}
 	if m.hasUnstartedRun() && !m.Run.Manual && !isDue(m.Next, now) {

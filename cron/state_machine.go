@@ -51,7 +51,7 @@ type stateMachine struct {
 // newState returns the state of a job at its first deploy. Last is now, so the job does not catch
 // up on earlier ticks.
 func newState(p *plan, now time.Time) *state {
-	s := &state{Format: stateFormat, Since: milliOf(now), Last: now.UTC()}
+	s := &state{Format: stateFormat, ReadsTimes: true, Since: milliOf(now), Last: now.UTC()}
 	s.setSchedule(p)
 	return s
 }
@@ -77,6 +77,9 @@ func (s *state) setLast(p *plan, last time.Time) {
 // in progress are recorded as interrupted. If mayReport is true, the earlier holder may still send
 // the real results of those runs, so takeOver begins to wait for the results instead.
 func (m *stateMachine) takeOver(now time.Time, mayReport bool) {
+	if !m.ReadsTimes {
+		m.ReadsTimes, m.changed = true, true
+	}
 	m.applyUnsaved(now)
 	m.abandonBackground()
 	if mayReport && slices.ContainsFunc(m.runsInProgress(), func(run *entry) bool { return run.Key != "" }) {
@@ -201,7 +204,7 @@ func (m *stateMachine) retry(now time.Time) {
 // prepareUnlessQueued prepares the next attempt of state.Run, unless the attempt has to wait in the
 // crontab's queue.
 func (m *stateMachine) prepareUnlessQueued(now time.Time) {
-	if m.takeSlotIfNeeded(now, m.Run.Tick.time()) {
+	if m.takeSlotIfNeeded(now, m.Run.dueAt()) {
 		m.prepareAttempt(now)
 	}
 }

@@ -34,6 +34,10 @@ func newCronRequestCommands() (commands []*cobra.Command) {
 if a run is in progress and runs may not overlap. If the holder is at its
 --max-runs, the run is queued.
 
+The run's HIGHLANDER_TICK is the present time. With --tick, it is a past tick of
+the job, as "cron list" prints it, so the run repairs that period. That does not
+change which ticks are due, or clear the failure of a later tick.
+
 With --wait, it follows that run through its queue and its retries, prints the
 outcome, and exits with 0 only after a success. Ctrl-C ends only the wait. It gives
 up after 2 minutes without an answer, or 30 seconds without a node that can run it.`,
@@ -104,11 +108,16 @@ func (r cronRequest) command() *cobra.Command {
 	}
 	addClusterFlag(cmd)
 	var waits bool
+	var tick time.Time
 	if r.name == "trigger" {
 		cmd.Flags().BoolVar(&waits, "wait", false, "wait for the end of the run, and print its outcome")
+		cmd.Flags().TimeVar(&tick, "tick", tick, []string{time.RFC3339}, "run the past tick at `TIME`, such as 2027-03-01T02:30:00+01:00")
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		id := args[0]
+		if cmd.Flags().Changed("tick") {
+			r.send = func(c *cron.Client, ctx context.Context, id string) error { return c.TriggerTick(ctx, id, tick) }
+		}
 		return withCluster(cmd, func(ctx context.Context, c *target.Cluster) error {
 			if waits {
 				trigger := func(ctx context.Context) error { return r.deliver(ctx, c, id) }

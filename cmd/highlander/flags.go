@@ -30,6 +30,7 @@ func flagError(_ *cobra.Command, err error) error {
 		"bool":     "true and false are allowed",
 		"duration": "a duration such as 5s, 500ms or 1m30s is allowed",
 		"int":      "a whole number is allowed",
+		"time":     "a time such as 2027-03-01T02:30:00+01:00 is allowed",
 	}[value.GetFlag().Value.Type()]
 	return fmt.Errorf("--%s %q: %s", value.GetFlag().Name, value.GetValue(), cmp.Or(allowed, "debug, info, warn and error are allowed"))
 }

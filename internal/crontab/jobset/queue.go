@@ -196,7 +196,7 @@ func (g *group) announceRunsElsewhere(report highlander.Report) {
 			// was cut off with its lease. It may be rerun, so it must not be announced as already
 			// started.
 			if run.Node == id.Holder.Node {
-				runs = append(runs, cronline.AnnouncedRun{Tick: run.Tick, Started: run.Started})
+				runs = append(runs, cronline.AnnouncedRun{Tick: run.Due(), Started: run.Started})
 			}
 		}
 		if len(runs) > 0 {

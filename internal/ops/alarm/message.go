@@ -53,7 +53,7 @@ func OfFailure(ctx context.Context, id string, f highlander.Failure, isFinal boo
 func ofFailure(id string, source cronline.Source, f highlander.Failure, isFinal bool) Message {
 	kind := kindOf(f, isFinal)
 	text := withSource(fmt.Sprintf("%s: %s on %s: %s", id, kind, problems.Host(f.Node), f.Error), source) + "\n" + f.Output
-	return Message{ID: id, Kind: kind, Text: strings.TrimSpace(text), Failure: f}
+	return Message{ID: id, Kind: kind, Text: withAdvice(text, id, f.Tick), Failure: f}
 }
 
 // ofDeaths returns the message for a crash loop in which the whole node dies each time, as in an OOM kill.
@@ -75,10 +75,13 @@ func ofProblems(ids []idProblem) Message {
 	output := ids[printed].problem.Output
 
 	var lines []string
-	for _, s := range ids[:min(len(ids), maxListed)] {
-		lines = append(lines, withSource(s.problem.String(), s.problem.Source))
+	for i, s := range ids[:min(len(ids), maxListed)] {
+		text := withSource(s.problem.String(), s.problem.Source)
+		if i == printed {
+			text += "\n" + output
+		}
+		lines = append(lines, withAdvice(text, s.id, s.problem.Tick))
 	}
-	lines[printed] = strings.TrimSpace(lines[printed] + "\n" + output)
 	if len(ids) > maxListed {
 		lines = append(lines, withNames(fmt.Sprintf("and %d more", len(ids)-maxListed), ids[maxListed:]))
 	}
@@ -86,7 +89,7 @@ func ofProblems(ids []idProblem) Message {
 	// Set InRow to 1 even for a problem that is not a failure. It becomes HIGHLANDER_FAILURES, and a user's
 	// --on-failure script may ignore any other value, in order to act once for consecutive failures.
 	p := first.problem
-	failure := *cmp.Or(first.failure, &highlander.Failure{Node: first.node, Error: p.Detail, InRow: 1, Since: first.since})
+	failure := *cmp.Or(first.failure, &highlander.Failure{Node: first.node, Error: p.Detail, Tick: p.Tick, InRow: 1, Since: first.since})
 	failure.Output = output
 	return Message{ID: first.id, Kind: p.Kind, Text: strings.Join(lines, "\n"), Failure: failure}
 }
@@ -115,6 +118,11 @@ func withNames(text string, ids []idProblem) string {
 // withSource appends a description of a job's crontab line to text. It adds nothing for other ids.
 func withSource(text string, source cronline.Source) string {
 	return strings.TrimSuffix(text+"\n"+source.Describe(), "\n")
+}
+
+// withAdvice appends the command that runs a failed or missed tick to text. It adds nothing for the zero tick.
+func withAdvice(text, id string, tick time.Time) string {
+	return strings.TrimSpace(strings.TrimSpace(text) + "\n" + problems.TickAdvice(id, tick))
 }
 
 // noAnswer returns the problem of a program whose cluster has returned an error.

@@ -110,7 +110,7 @@ func (t *tracker) describe(k key, kind problems.Kind) (_ idProblem, found bool) 
 	s.failure, s.since = f, cmp.Or(f.Since, f.Time)
 	if p.Kind != kind {
 		s.problem = problems.Problem{
-			Kind: kind, Subject: id.ID, Source: cronline.OriginOf(id.Checkpoint).Source,
+			Kind: kind, Subject: id.ID, Tick: f.Tick, Source: cronline.OriginOf(id.Checkpoint).Source,
 			Detail: fmt.Sprintf("at %s on %s: %s", problems.Time(f.Time), problems.Host(f.Node), f.Error),
 		}
 	}

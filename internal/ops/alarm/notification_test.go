@@ -85,7 +85,7 @@ func TestNotifyAtTheBeginningOnceADayAndAtTheEnd(t *testing.T) {
 	p := newPager(t, "sync")
 	p.failRun("sync")
 	calls := p.expect(interval, "sync: last run failed")
-	if f := calls[0].Failure; f.ExitCode != 3 || f.Tick.IsZero() || !strings.HasSuffix(calls[0].Text, "exit 3\nno database") {
+	if f := calls[0].Failure; f.ExitCode != 3 || f.Tick.IsZero() || !strings.HasSuffix(calls[0].Text, "exit 3\nno database\n"+problems.TickAdvice("sync", f.Tick)) {
 		t.Errorf("the message is %+v", calls[0])
 	}
 
@@ -109,7 +109,7 @@ func TestNotificationHasOutputWhileTheNextFailureIsBeingStored(t *testing.T) {
 	p := newPager(t, "sync")
 	p.failRun("sync")
 	p.ids["sync"].Failure.Tick = p.now.Add(-time.Minute)
-	if m := p.expect(interval, "sync: last run failed")[0]; !strings.HasSuffix(m.Text, "\nno database") {
+	if m := p.expect(interval, "sync: last run failed")[0]; !strings.Contains(m.Text, "\nno database\n") {
 		t.Errorf("the message is %q", m.Text)
 	}
 }

@@ -67,7 +67,7 @@ func JobProblems(id highlander.IDStatus, job cron.Status, now time.Time) []Probl
 	}
 	if missed, found := missedTicks(job); found && !job.Paused {
 		detail := cmp.Or(missed.Error, "no node could start it in time")
-		add(Problem{Kind: TickMissed, Since: missed.Tick, isEvent: missed.Ticks == 1, Detail: detail})
+		add(Problem{Kind: TickMissed, Since: missed.Tick, Tick: missed.Tick, isEvent: missed.Ticks == 1, Detail: detail})
 	}
 	if slow, found := slowRun(job, now); found {
 		slow.Output = oldest.Output
@@ -100,7 +100,7 @@ func hangingRun(job cron.Status, now time.Time) (_ Problem, found bool) {
 		return Problem{}, false
 	}
 	detail := fmt.Sprintf("on %s; ticks skipped for it: %d", Host(job.Running.Node), skipped)
-	return Problem{Kind: RunHangs, Since: job.Running.Tick, Detail: detail, cause: "their ticks are skipped"}, true
+	return Problem{Kind: RunHangs, Since: job.Running.Due(), Detail: detail, cause: "their ticks are skipped"}, true
 }
 
 // runLeftBehind returns the problem of a job whose run has stayed for too long on a host that its crontab has
@@ -125,7 +125,7 @@ func runLeftBehind(id, name highlander.IDStatus, now time.Time) Problem {
 		return Problem{}
 	}
 	detail := fmt.Sprintf("on %s; later ticks wait for it", Host(run.Node))
-	return Problem{Kind: RunHangs, Since: run.Tick, Detail: detail, Output: run.Output, cause: "their ticks wait"}
+	return Problem{Kind: RunHangs, Since: run.Due(), Detail: detail, Output: run.Output, cause: "their ticks wait"}
 }
 
 // isHang reports whether a run counts as hanging, given how many later ticks have come due while it runs, and
@@ -139,7 +139,7 @@ func HasHung(job cron.Status, run cron.Result) bool {
 	var ticks int64
 	first := endOf(run)
 	for _, r := range job.Results { // the newest first
-		if r.Tick.After(run.Tick) && r.Tick.Before(endOf(run)) {
+		if r.Tick.After(run.Due()) && r.Tick.Before(endOf(run)) {
 			ticks, first = ticks+r.Ticks, r.Tick
 		}
 	}
@@ -171,13 +171,15 @@ func skippedTicks(job cron.Status) (skipped int64) {
 }
 
 // missedTicks returns the latest ticks of a job, if they were missed and no run has begun since. It ignores a
-// missed manual run, and ticks that an operator has acknowledged.
+// missed manual run, ticks that an operator has acknowledged, and triggered runs for earlier ticks.
 func missedTicks(job cron.Status) (_ cron.Result, found bool) {
-	if job.Running != nil || len(job.Results) == 0 {
+	i := slices.IndexFunc(job.Results, func(r cron.Result) bool { return r.Triggered.IsZero() })
+	if job.Running != nil || i < 0 {
 		return cron.Result{}, false
 	}
-	latest := job.Results[0]
-	return latest, latest.Outcome == cron.Missed && !latest.Manual && !latest.Acknowledged
+	latest := job.Results[i]
+	hasRunSince := slices.ContainsFunc(job.Results[:i], func(r cron.Result) bool { return r.Attempts > 0 && !r.Tick.Before(latest.Tick) })
+	return latest, latest.Outcome == cron.Missed && !latest.Manual && !latest.Acknowledged && !hasRunSince
 }
 
 // pausedJob returns the warning for a paused job. It mentions a failed last run, because that error is not
@@ -198,7 +200,7 @@ func hasFailed(run cron.Result) bool {
 
 // failedRun returns the problem of a job whose last run has failed.
 func failedRun(id highlander.IDStatus, run cron.Result) Problem {
-	p := Problem{Kind: RunFailed, Since: endOf(run), isEvent: true, Detail: "on " + Host(run.Node)}
+	p := Problem{Kind: RunFailed, Since: endOf(run), Tick: run.Tick, isEvent: true, Detail: "on " + Host(run.Node)}
 	if i := indexOfDisconnection(id, run); i >= 0 {
 		p.Detail += ", which " + reasonPhrase(id.History[i])
 	}
@@ -284,5 +286,5 @@ func accumulatingRuns(job cron.Status, now time.Time) (_ Problem, found bool) {
 		return Problem{}, false
 	}
 	detail := fmt.Sprintf("on %s; no run has ended since, and %d are going", Host(oldest.Node), len(job.Earlier)+1)
-	return Problem{Kind: RunHangs, Since: oldest.Tick, Detail: detail, cause: "their runs no longer end"}, true
+	return Problem{Kind: RunHangs, Since: oldest.Due(), Detail: detail, cause: "their runs no longer end"}, true
 }

@@ -2,6 +2,7 @@ package problems
 
 import (
 	"testing"
+	"time"
 
 	"highlander"
 )
@@ -37,5 +38,28 @@ func TestRunWithoutAFailureShowsItsLastLines(t *testing.T) {
 				t.Errorf("%q has the output %q, want %q with %q", p.Kind, p.Output, kind, want)
 			}
 		}
+	}
+}
+
+func TestProblemNamesItsTickUntilThatHasBeenRepaired(t *testing.T) {
+	for _, result := range []string{`{"t":@-20,"a":1,"o":"failed"}`, `{"t":@-20,"c":1,"o":"missed"}`} {
+		for repair, isOver := range map[string]bool{
+			``: false,
+			`{"t":@-30,"g":@-5,"l":1500000,"m":true,"a":1,"o":"succeeded"},`: false,
+			`{"t":@-20,"g":@-5,"l":900000,"m":true,"a":1,"o":"succeeded"},`:  true,
+		} {
+			p, _ := jobProblem(job(`"results":[`+repair+result+`]`), night)
+			if isOver != (p.Kind == "") || !isOver && !p.Tick.Equal(night.Add(-20*time.Minute)) {
+				t.Errorf("%s%s: the problem is %+v", repair, result, p)
+			}
+		}
+	}
+}
+
+func TestTickAdviceCanBePasted(t *testing.T) {
+	tick := time.Date(2027, 3, 1, 2, 30, 0, 0, time.FixedZone("east", 3600))
+	const want = `to run that tick: highlander cron trigger --tick 2027-03-01T01:30:00Z -- '-it'\''s $HOME'`
+	if got := TickAdvice("-it's $HOME", tick); got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

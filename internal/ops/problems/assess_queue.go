@@ -31,7 +31,7 @@ func queuedSince(job cron.Status) (_ time.Time, isQueued bool) {
 	case run == nil:
 		return job.Next, job.Queued
 	case run.Attempts == 0:
-		return run.Tick, job.Queued
+		return run.Due(), job.Queued
 	case run.Outcome != "": // the run waits for a retry, which has to queue only if the job is from a crontab
 		return job.RetryAt, job.Crontab != "" || job.Line > 0
 	}

@@ -104,6 +104,7 @@ type Problem struct {
 	Subject  string    `json:"subject"` // the id, "2,000 ids (a, b, c, ...)", "4 ids (shop, lines 1, 2, 5, 8)", some hosts, or "cluster"
 	Count    int       `json:"count"`   // how many ids have the problem
 	Since    time.Time `json:"since,omitzero"`
+	Tick     time.Time `json:"tick,omitzero"` // the tick of one job that has failed, or the first that it has missed
 	Detail   string    `json:"detail,omitempty"`
 	Output   string    `json:"output,omitempty"` // the last lines of output of the run that has failed, hangs or is slow
 
@@ -145,10 +146,24 @@ func (p Problem) ForgetCommand() string {
 		return ""
 	case p.Count > 1:
 		return "highlander forget ID"
-	case plainWord.MatchString(p.Subject):
-		return "highlander forget " + p.Subject
 	}
-	return "highlander forget -- '" + strings.ReplaceAll(p.Subject, "'", `'\''`) + "'"
+	return "highlander forget " + idArgument(p.Subject)
+}
+
+// TickAdvice returns a line with the shell command that runs a past tick of a job, or "" for the zero tick.
+func TickAdvice(id string, tick time.Time) string {
+	if tick.IsZero() {
+		return ""
+	}
+	return "to run that tick: highlander cron trigger --tick " + tick.UTC().Format(time.RFC3339Nano) + " " + idArgument(id)
+}
+
+// idArgument returns id as the last argument of a shell command.
+func idArgument(id string) string {
+	if plainWord.MatchString(id) {
+		return id
+	}
+	return "-- '" + strings.ReplaceAll(id, "'", `'\''`) + "'"
 }
 
 // plainWord matches a shell argument that needs no quotes and cannot be mistaken for a flag.

@@ -274,7 +274,7 @@ func resultDetails(r cron.Result) string {
 	if r.Manual {
 		details = append(details, "triggered")
 	}
-	if late := r.Started.Sub(r.Tick); r.Attempts == 1 && late >= time.Second {
+	if late := r.Started.Sub(r.Due()); r.Attempts == 1 && late >= time.Second {
 		details = append(details, late.Round(time.Second).String()+" late")
 	}
 	if r.Attempts > 1 {

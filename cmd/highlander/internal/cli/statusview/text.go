@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/cmd/highlander/internal/cli"
 	"highlander/internal/crontab/cronline"
 	"highlander/internal/ops/problems"
 )
@@ -72,6 +73,9 @@ func problemLines(all []problems.Problem) string {
 		} else if p.Output != "" {
 			shownFor[p.Output] = p.Subject
 			text.WriteString(quoteOutput(p.Output))
+		}
+		if advice := problems.TickAdvice(p.Subject, p.Tick); advice != "" { // not wrapped, so that it can be pasted
+			text.WriteString(indent + indent + cli.OneLine(advice) + "\n")
 		}
 	}
 	return text.String()
