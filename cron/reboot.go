@@ -13,7 +13,7 @@ type reboot struct{}
 func (reboot) Next(time.Time) time.Time { return time.Time{} }
 
 func (reboot) Kind() cronline.Kind {
-	return cronline.Kind{IgnoresZone: true, RunsAtTakeOver: true, OpenEnded: true}
+	return cronline.Kind{RunsAtTakeOver: true, OpenEnded: true}
 }
 
 // runAtTakeOver prepares the run that each new holder of an @reboot job makes once, unless the job

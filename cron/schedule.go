@@ -5,8 +5,6 @@ import (
 	"math/bits"
 	"slices"
 	"time"
-
-	"highlander/internal/crontab/cronline"
 )
 
 // Schedule says when a job is due. [Parse] returns a Schedule, and the schedules of most cron
@@ -42,8 +40,6 @@ type interval struct {
 func (i interval) Next(after time.Time) time.Time {
 	return time.Unix(floorTo(after.Unix(), i.seconds)+i.seconds, 0).In(i.zone)
 }
-
-func (interval) Kind() cronline.Kind { return cronline.Kind{IgnoresZone: true} }
 
 // floorTo rounds n down to a multiple of step.
 func floorTo(n, step int64) int64 { return n - (n%step+step)%step }

@@ -124,8 +124,8 @@ func TestParseDecidesTheKindOfASchedule(t *testing.T) {
 	for text, want := range map[string]cronline.Kind{
 		"30 2 * * *": {},
 		"@daily":     {},
-		"@every 90s": {IgnoresZone: true},
-		" @Reboot ":  {IgnoresZone: true, RunsAtTakeOver: true, OpenEnded: true},
+		"@every 90s": {},
+		" @Reboot ":  {RunsAtTakeOver: true, OpenEnded: true},
 	} {
 		schedule, err := Parse(text, nil)
 		if got := cronline.KindOf(schedule); err != nil || got != want {

@@ -95,6 +95,7 @@ func (f *cronFlags) parseNext(cmd *cobra.Command, args []string) error {
 		return cli.UsageErrorf("%w", err)
 	}
 	f.jobs, f.warnings = []cronhost.Job{job}, cronhost.ScheduleWarnings(job)
+	f.refuse(cronhost.CheckZone(job))
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/user"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -36,7 +37,6 @@ func parseCronFlags(t *testing.T, crontab string, args ...string) (*cronFlags, e
 }
 
 func TestCronNextChecksACrontab(t *testing.T) {
-	t.Setenv("TZ", "UTC")
 	const midnight = "2027-01-02T00:00:00Z "
 	for _, c := range []struct{ crontab, flags, prints, warning string }{
 		{"# id: a\n@daily true", "--id shop", midnight + "shop/a\n", ""},
@@ -128,9 +128,9 @@ func TestHostThatIsNotInUTC(t *testing.T) {
 	file := func(text string) string { return "--file=" + writeFile(t, "crontab", "# id: a\n"+text, 0o600) }
 	const utc, local = "2027-01-01T07:00:00Z", "2027-01-01T07:00:00+01:00"
 	for _, c := range []struct {
-		args   []string
-		prints string
-		warns  bool
+		args    []string
+		prints  string
+		refused bool
 	}{
 		{[]string{"0 7 * * *"}, utc, true},
 		{[]string{file("0 7 * * * true")}, utc, true},
@@ -141,8 +141,8 @@ func TestHostThatIsNotInUTC(t *testing.T) {
 		{[]string{file("# highlander: --zone local\n0 7 * * * true")}, local, false},
 		{[]string{"@every 1h"}, "2027-01-01T01:00:00Z", false},
 	} {
-		_, printed, said := cronNext(c.args...)
-		if warns := strings.Contains(said, "Europe/Stockholm; give --zone"); !strings.HasPrefix(printed, c.prints) || warns != c.warns {
+		code, printed, said := cronNext(c.args...)
+		if !strings.HasPrefix(printed, c.prints) || strings.Contains(said, "give --zone Europe/Stockholm") != c.refused || (code != 0) != c.refused {
 			t.Errorf("%q prints %q and says %q", c.args, printed, said)
 		}
 	}
@@ -215,4 +215,15 @@ func TestCronRefusesBadInputInOneLine(t *testing.T) {
 			t.Errorf("%q exits with %d and says %q, want %q", args, code, said, want)
 		}
 	}
+}
+
+func TestLineThatCronWouldStartInTheHomeIsRefused(t *testing.T) {
+	home := filepath.Dir(writeFile(t, "tmp", "", 0o600))
+	t.Setenv("HOME", home)
+	const line = "@daily find tmp -mtime +7 -delete\n"
+	if _, err := parseCronFlags(t, line); !strings.Contains(fmt.Sprint(err), "write HOME="+home+" above the line") {
+		t.Errorf("the error is %v", err)
+	}
+	_, err := parseCronFlags(t, "HOME="+home+"\n"+line)
+	must(t, err)
 }

@@ -13,6 +13,7 @@ import (
 
 func TestMain(m *testing.M) {
 	_ = os.Unsetenv(clusterEnv) // no test may reach the user's cluster; the name is valid
+	_ = os.Setenv("TZ", "UTC")  // or a schedule such as @daily would need --zone
 	m.Run()
 }
 

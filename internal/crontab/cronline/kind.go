@@ -1,12 +1,9 @@
 package cronline
 
-// Kind describes how jobs with a special form of schedule, such as @every or @reboot, differ from
-// jobs with five or seven fields, which have the zero Kind. cron.Parse determines the Kind. Other
+// Kind describes how jobs with a special form of schedule, such as @reboot, differ from
+// jobs with ticks, which have the zero Kind. cron.Parse determines the Kind. Other
 // code reads the field that concerns it, and never examines the text of a schedule.
 type Kind struct {
-	// IgnoresZone is true if the time zone has no effect on when the job runs.
-	IgnoresZone bool
-
 	// RunsAtTakeOver is true if the job has no ticks. Instead, each new holder starts one run.
 	RunsAtTakeOver bool
 

@@ -21,6 +21,8 @@ func TestMain(m *testing.M) {
 	suite.Parallel(6)
 	slog.SetDefault(suite.Logger())
 
+	_ = os.Setenv("TZ", "UTC") // or the tests' schedules would need --zone; the name is valid
+
 	var err error
 	if scratch, err = os.MkdirTemp("", "highlander-compat-*"); err != nil {
 		panic(err)

@@ -87,20 +87,18 @@ func (f *File) Parse(data []byte) (jobs []Job, warnings []string, err error) {
 		job, err := b.build(entry)
 		if err != nil {
 			b.errs = append(b.errs, fmt.Errorf("line %d: %w", entry.Line, err))
+			continue
 		}
 		jobs = append(jobs, job)
 	}
 
 	slices.SortStableFunc(b.errs, func(a, b error) int { return lineOf(a.Error()) - lineOf(b.Error()) })
-	err = f.joinErrors(append(b.errs, f.refusals(tab.Entries)...))
+	err = f.joinErrors(append(b.errs, f.refusals(tab.Entries, jobs)...))
 	if len(b.errs) > 0 {
 		return nil, nil, err
 	}
 
 	slices.SortStableFunc(b.warnings, func(a, b string) int { return lineOf(a) - lineOf(b) })
-	if b.usesDefaultZone {
-		b.warnings = append(b.warnings, defaultZoneWarnings()...)
-	}
 	if len(jobs) == 0 {
 		b.warnings = append(b.warnings, "it has no job; highlander cron waits for a reload")
 	}
@@ -108,9 +106,17 @@ func (f *File) Parse(data []byte) (jobs []Job, warnings []string, err error) {
 }
 
 // refusals returns the reasons not to run a crontab, other than its bad lines.
-func (f *File) refusals(entries []crontab.Entry) (errs []error) {
+func (f *File) refusals(entries []crontab.Entry, jobs []Job) (errs []error) {
 	if path := pathForCron("/", f.Path); path != "" {
 		errs = append(errs, fmt.Errorf("this host's cron daemon runs it too; move %s out of cron's reach, such as to /etc/highlander", path))
+	}
+	if err := CheckZone(jobs...); err != nil {
+		errs = append(errs, fmt.Errorf("%w; CRON_TZ in the file works too", err))
+	}
+	for _, entry := range entries {
+		if err := checkDirectory(entry); err != nil {
+			errs = append(errs, err)
+		}
 	}
 	if f.Name == "" {
 		return append(errs, checkIDs(entries)...)
@@ -189,9 +195,8 @@ func lineOf(message string) (line int) {
 type jobBuilder struct {
 	file *File
 
-	errs            []error
-	warnings        []string
-	usesDefaultZone bool
+	errs     []error
+	warnings []string
 }
 
 func (b *jobBuilder) warn(entry crontab.Entry, warning string) {
@@ -216,9 +221,7 @@ func (b *jobBuilder) build(entry crontab.Entry) (Job, error) {
 	}
 	job.Text = strings.Join(strings.Fields(entry.User+" "+entry.Command+" "+entry.Input), " ")
 	job.Definition = definitionOf(entry)
-	if !job.ZoneGiven && entry.Getenv("CRON_TZ") == "" && dependsOnZone(job) {
-		b.usesDefaultZone = true
-	}
+	job.ZoneGiven = job.ZoneGiven || entry.Getenv("CRON_TZ") != ""
 	if hasEnded(job) {
 		b.warn(entry, endedWarning)
 	}

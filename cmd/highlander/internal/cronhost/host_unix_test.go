@@ -82,6 +82,36 @@ func TestZoneOfTZ(t *testing.T) {
 	}
 }
 
+func TestScheduleNeedsAZoneOnlyIfItsTicksWouldDiffer(t *testing.T) {
+	for _, c := range []struct {
+		tz, schedule string
+		refused      bool
+	}{
+		{"Asia/Tokyo", "0 7 * * *", true},
+		{"Asia/Tokyo", "*/5 * * * 1-5", true},
+		{"Asia/Tokyo", "* 0-22 * * *", true},
+		{"Asia/Tokyo", "* * 2-31 * *", true},
+		{"Asia/Tokyo", "0 */3 * * *", false},
+		{"Asia/Tokyo", "@reboot", false},
+		{"Asia/Kolkata", "@hourly", true},
+		{"Asia/Kolkata", "*/5 * * * *", false},
+		{"Asia/Kolkata", "@every 24h", false},
+		{"Europe/Berlin", "17 * * * *", false},
+		{"Europe/Berlin", "0 */2 * * *", true}, // only in winter
+		{"Europe/London", "0 7 * * *", true},   // only in summer
+		{"Africa/Abidjan", "0 7 * * *", false},
+		{"CET-1CEST", "@hourly", true},
+		{"CET-1CEST", "*/5 * * * *", false},
+	} {
+		t.Setenv("TZ", c.tz)
+		var job Job
+		job.Schedule = c.schedule
+		if err := CheckZone(job); (err != nil) != c.refused {
+			t.Errorf("%s in %s: error %v", c.schedule, c.tz, err)
+		}
+	}
+}
+
 func TestUserOfANameService(t *testing.T) {
 	bin := t.TempDir()
 	writeFile(t, filepath.Join(bin, "getent"), "#!/bin/sh\necho 'ldap-user:*:7001:7002:A user:/home/l:/bin/sh'\n")

@@ -11,8 +11,44 @@ import (
 	"strings"
 	"time"
 
+	"highlander/cron"
 	"highlander/internal/connect/smallfile"
 )
+
+// CheckZone refuses jobs without a zone if cron would run any of them at other times on this host. To follow
+// the host instead would shift the jobs whenever they move to a host in another zone.
+func CheckZone(jobs ...Job) error {
+	zone, err := HostZone()
+	if err != nil {
+		zone = time.FixedZone("", 45*60) // only a schedule that is the same in all zones is the same in this one
+	}
+	if isUTC(zone) {
+		return nil
+	}
+
+	i := slices.IndexFunc(jobs, func(job Job) bool { return !job.ZoneGiven && differsFromUTC(job.Schedule, zone) })
+	switch {
+	case i < 0:
+		return nil
+	case err != nil:
+		return fmt.Errorf("the schedule %.60q needs a time zone, and this host's is unknown (%w); give --zone UTC, or another zone", jobs[i].Schedule, err)
+	}
+	return fmt.Errorf("the schedule %.60q needs a time zone, as this host is not in UTC; give --zone %s to run it as cron does here, or --zone UTC", jobs[i].Schedule, zone)
+}
+
+// differsFromUTC reports whether a valid schedule has other ticks in zone than in UTC. It compares the next ticks
+// at times that cover a year, with every weekday, hour and minute.
+func differsFromUTC(schedule string, zone *time.Location) bool {
+	inUTC, _ := cron.Parse(schedule, time.UTC)
+	inZone, _ := cron.Parse(schedule, zone)
+	const step = 25*time.Hour + time.Minute
+	for i, t := 0, time.Now(); i < 366; i, t = i+1, t.Add(step) {
+		if !inUTC.Next(t).Equal(inZone.Next(t)) {
+			return true
+		}
+	}
+	return false
+}
 
 // HostZone returns the time zone that TZ or /etc/localtime sets. Unlike [time.Local], it has its IANA
 // name if that can be found, and a setting that cannot be read is an error instead of UTC.

@@ -23,7 +23,7 @@ import (
 type Job struct {
 	jobset.Job
 	NamedID   bool // its id comes from an id comment
-	ZoneGiven bool // a flag has set Zone
+	ZoneGiven bool // a flag or CRON_TZ has set Zone
 
 	Command       guard.Command
 	Input         string // its standard input, from the text after a %
@@ -82,9 +82,6 @@ func ScheduleWarnings(job Job) (warnings []string) {
 	if daemonclient.OutlivesStop(job.Command.Args) {
 		warnings = append(warnings, daemonclient.JobWarning)
 	}
-	if !job.ZoneGiven && dependsOnZone(job) {
-		warnings = append(warnings, defaultZoneWarnings()...)
-	}
 	return warnings
 }
 
@@ -100,20 +97,6 @@ func hasEnded(job Job) bool {
 func KindOf(job Job) cronline.Kind {
 	schedule, _ := cron.Parse(job.Schedule, job.Zone) // the caller has checked it
 	return cronline.KindOf(schedule)
-}
-
-func dependsOnZone(job Job) bool { return !KindOf(job).IgnoresZone }
-
-// defaultZoneWarnings returns a warning if cron would not use UTC on this host.
-func defaultZoneWarnings() []string {
-	zone, err := HostZone()
-	switch {
-	case err != nil:
-		return []string{fmt.Sprintf("schedules are in UTC, which may not be the time zone of this host (%v); choose a zone with --zone", err)}
-	case isUTC(zone):
-		return nil
-	}
-	return []string{fmt.Sprintf("schedules are in UTC, but the time zone of this host is %s; give --zone local to follow it as cron does, or --zone UTC", zone)}
 }
 
 // PrintTicks prints the next ticks of a job, each with the job's id if it has one.

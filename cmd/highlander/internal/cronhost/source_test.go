@@ -15,7 +15,7 @@ func TestSourcesHaveNoSecretsAndFit(t *testing.T) {
 		"@daily ./sync " + strings.Repeat("north ", 20) + "south\n"
 
 	file := File{Name: "shop", CheckOnly: true, NewJob: func(_ *time.Location, flags []string) (Job, error) {
-		return Job{PrivateOutput: slices.Contains(flags, "--private-output")}, nil
+		return Job{ZoneGiven: true, PrivateOutput: slices.Contains(flags, "--private-output")}, nil
 	}}
 	jobs, _, err := file.Parse([]byte(text))
 	if err != nil {

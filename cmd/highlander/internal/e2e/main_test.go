@@ -68,6 +68,10 @@ type process struct {
 func prepare(t *testing.T, args ...string) *process {
 	t.Helper()
 	suite.NeedCI(t)
+	// On a host in another zone, a schedule such as @daily needs --zone. A later value overrides this one.
+	if len(args) > 1 && args[0] == "cron" && strings.HasPrefix(args[1], "--") {
+		args = slices.Insert(slices.Clone(args), 1, "--zone", "UTC")
+	}
 	return newProcess(t, binary(t), args)
 }
 

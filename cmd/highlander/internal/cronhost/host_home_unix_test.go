@@ -1,0 +1,63 @@
+//go:build unix
+
+package cronhost
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"highlander/internal/crontab"
+)
+
+func TestRelativePathInTheHomeIsRefused(t *testing.T) {
+	home, app := t.TempDir(), t.TempDir()
+	for _, name := range []string{"tmp/a", "bin/mine", "backup/a", "old.log", "site/a", "out", ".profile"} {
+		writeFile(t, home+"/"+name, "")
+	}
+	for _, name := range []string{"tmp/a", "bin/rails", "report", "shared/a"} {
+		writeFile(t, app+"/"+name, "")
+	}
+	must(t, os.Symlink(app+"/shared", home+"/shared"))
+	t.Setenv("HOME", home)
+	t.Chdir(app)
+
+	for command, want := range map[string]string{
+		"find tmp -mtime +7 -delete":          "tmp",
+		`find "tmp" -delete`:                  "tmp",
+		"purge tmp":                           "tmp",
+		"/bin/rm -r backup":                   "backup",
+		"find . -delete":                      ".",
+		"bin/mine":                            "bin/mine",
+		"true;./bin/mine":                     "bin/mine",
+		"rm -f *.log":                         "old.log",
+		"rm -f tmp/*.gone":                    "tmp",
+		"pg_dump >backup/$(date +%F).sql":     "backup",
+		"date >>out":                          "out",
+		"cd site; rm -r cache":                "site",
+		". .profile; true":                    ".profile",
+		"./report":                            "",
+		"bin/rails runner Report":             "",
+		"restic backup /srv":                  "",
+		"true && tmp --all":                   "",
+		"find shared/ -delete":                "",
+		"cd /srv && find tmp -delete":         "",
+		"cd ~ && find . -delete":              "",
+		". /etc/profile; find /tmp ~/tmp":     "",
+		"find /srv -name '*.log' 2>&1 # tmp":  "",
+		`psql -c "vacuum tmp" ""; ls $HOME/*`: "",
+	} {
+		err := checkDirectory(crontab.Entry{Line: 1, Command: command})
+		if (err == nil) != (want == "") || err != nil && !strings.HasPrefix(err.Error(), `line 1: "`+want+`" exists in `+home) {
+			t.Errorf("%s: error %v, want the path %q", command, err, want)
+		}
+	}
+
+	const command = "find tmp . -delete"
+	must(t, checkDirectory(crontab.Entry{Command: command, Env: []string{"HOME=" + app}}))
+	must(t, checkDirectory(crontab.Entry{Command: command, User: "root"}))
+	for _, home := range []string{"/", app} {
+		t.Setenv("HOME", home)
+		must(t, checkDirectory(crontab.Entry{Command: command}))
+	}
+}
