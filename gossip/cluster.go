@@ -74,6 +74,7 @@ type Cluster struct {
 	relayed       closedPorts // the nodes whose last stream has needed a relay: see reach
 	folderWarning sharedText
 	address       addressChoice
+	otherHolders  sync.Map // by id, the name of the other user for whom Acquire waits
 
 	updating  sync.Mutex // held by updateMeta
 	closeOnce sync.Once
@@ -176,14 +177,15 @@ func open(cfg Config) (opened *Cluster, err error) {
 	c.agent = newAgent(c, c.folder.describe(self))
 	c.search, c.admission = newSearch(c), newAdmission(cfg)
 	c.transport = &transport{
-		port: cfg.Port, keys: c.keys, log: c.log, introduce: c.introduce, serve: c.serve,
+		port: cfg.Port, keys: c.keys, isPrivate: cfg.isPrivate(), log: c.log, introduce: c.introduce, serve: c.serve,
 		patience: cfg.Patience, refuse: c.refuse, acceptError: c.agent.starvation.noteError,
 	}
+	c.transport.hasMetOtherUser.Store(c.transport.isPrivate && len(c.otherUsers()) > 0)
 	if err := c.startMemberlist(); err != nil {
 		c.folder.close()
 		return nil, err
 	}
-	cfg.logIfLocal(c.log)
+	cfg.logLimits(c.log)
 	c.folder.start(c.agent)
 	go c.agent.run()
 	c.running.Go(func() { c.agent.confirmAfterStalls(c.ctx) })
@@ -295,6 +297,11 @@ func (c *Cluster) Acquire(ctx context.Context, id string, opts highlander.Acquir
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
+	return c.acquireOnHost(ctx, id, func() (*clusterLease, error) { return c.acquire(ctx, id, opts) })
+}
+
+// acquire waits for the lease of this cluster.
+func (c *Cluster) acquire(ctx context.Context, id string, opts highlander.AcquireOptions) (*clusterLease, error) {
 	opts.StopWithin = min(opts.StopWithin, maxStopWithin)
 	l := &clusterLease{
 		agent: c.agent, id: id, granted: make(chan struct{}), Ending: hooks.NewEnding(),
@@ -320,7 +327,8 @@ func (c *Cluster) Acquire(ctx context.Context, id string, opts highlander.Acquir
 	}
 }
 
-// Lookup implements highlander.Cluster. It asks the coordinator.
+// Lookup implements highlander.Cluster. It asks the coordinator. While this node waits for an id that
+// another user of the host holds, the Holder has only the ID, and that user as its Node.
 func (c *Cluster) Lookup(ctx context.Context, id string) (highlander.Holder, error) {
 	if err := highlander.ValidateID(id); err != nil {
 		return highlander.Holder{}, fmt.Errorf("look up: %w", err)
@@ -328,6 +336,9 @@ func (c *Cluster) Lookup(ctx context.Context, id string) (highlander.Holder, err
 	a, err := c.lookUp(ctx, question{ID: id})
 	if err != nil {
 		return highlander.Holder{}, fmt.Errorf("look up %q: %w", id, err)
+	}
+	if user, isAwaited := c.otherHolders.Load(id); isAwaited {
+		return highlander.Holder{ID: id, Node: user.(string)}, nil
 	}
 	if len(a.Holders) == 0 {
 		return highlander.Holder{}, fmt.Errorf("look up %q: %w", id, highlander.ErrNotHeld)

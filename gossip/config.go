@@ -42,7 +42,10 @@ const (
 
 // Config says how a node takes part in a cluster. The zero value is a cluster
 // among the processes of this machine: each binds the first free port of
-// 127.0.0.1:7946-7977 and joins whoever is on the others.
+// 127.0.0.1:7946-7977 and joins the nodes on the others.
+//
+// On Linux, a cluster without keys belongs to one user, and root may send it requests. Each user has a
+// cluster of their own, and Acquire waits while another user's cluster holds the id.
 type Config struct {
 	// Name is the first part of the node's name; the host name if empty. Nodes
 	// may share it: the second part is random.
@@ -127,7 +130,8 @@ type Config struct {
 	// memory what it cannot write.
 	StateOptional bool
 
-	// Insecure allows a Bind beyond loopback without Keys or a KeyFile.
+	// Insecure opens a cluster without Keys or a KeyFile to all users of the host, and allows an
+	// address beyond loopback.
 	Insecure bool
 
 	// Logger is where membership and take-overs are logged; slog.Default() if
@@ -210,13 +214,17 @@ func badPatience(value string) error {
 }
 
 func (cfg Config) checkAddresses() error {
-	if cfg.Port == nil && cfg.Bind != "" {
-		addr, err := parseIPPort(cfg.Bind)
+	bind := cfg.Bind
+	if cfg.Port != nil {
+		bind = cfg.Port.Addr().String()
+	}
+	if bind != "" && (cfg.Port == nil || cfg.Port.isReal()) {
+		addr, err := parseIPPort(bind)
 		if err != nil {
-			return fmt.Errorf("bind address %q: %w", cfg.Bind, err)
+			return fmt.Errorf("bind address %q: %w", bind, err)
 		}
 		if !addr.Addr().IsLoopback() && !cfg.hasKeys() && !cfg.Insecure {
-			return fmt.Errorf("bind address %s is reachable from other machines, and there is no key; set key-file (in a shell, quote the URL), or insecure=true to do without", cfg.Bind)
+			return fmt.Errorf("bind address %s is reachable from other machines, and there is no key; set key-file (in a shell, quote the URL), or insecure=true to do without", bind)
 		}
 	}
 	if cfg.Advertise != "" {

@@ -149,7 +149,7 @@ func (t *memberlistTransport) receive() {
 			continue
 		}
 		switch packet := t.c.keys.open(buffer[:n]); {
-		case len(packet) == 0, !t.c.takesGossip():
+		case len(packet) == 0, !t.c.takesGossip(), !t.c.admitsPacket(from):
 		case isPing(packet):
 			t.c.receivePing(packet)
 		default:

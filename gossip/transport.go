@@ -13,6 +13,7 @@ import (
 	"net/netip"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -68,6 +69,12 @@ func (p *Port) canBind(port int) bool {
 	return err == nil
 }
 
+// isReal reports whether p is a port of the operating system, and not of a simulation.
+func (p *Port) isReal() bool {
+	_, isTCP := p.tcp.(*net.TCPListener)
+	return isTCP
+}
+
 // Addr returns the address on which the node listens.
 func (p *Port) Addr() *net.TCPAddr { return p.tcp.Addr().(*net.TCPAddr) }
 
@@ -113,6 +120,9 @@ type transport struct {
 	serve     func(*stream)                     // answers a greeting, and closes the stream in the end
 	serving   sync.WaitGroup
 
+	isPrivate       bool        // see owner.go
+	hasMetOtherUser atomic.Bool // see other_users.go
+
 	// For incoming streams.
 	patience    time.Duration        // either end of a handshake may be slow
 	refuse      func(*stream, error) // answers a greeting that cannot be understood
@@ -140,7 +150,8 @@ type stream struct {
 	forget func() bool // unties the connection from the keys
 	peer   greeting    // what the other end has sent
 
-	isRelayed bool // this end has dialed it through a third node
+	isRelayed  bool // this end has dialed it through a third node
+	isStranger bool // another user has dialed it, and may learn only whether an id is held
 }
 
 // newStream returns conn as a stream, which is encrypted if there are keys. end is tls.Client or
@@ -217,6 +228,10 @@ func (t *transport) connect(within time.Duration, addr string) (net.Conn, error)
 }
 
 func (t *transport) handshake(within time.Duration, conn net.Conn, g greeting) (*stream, error) {
+	if err := t.checkListener(conn, g); err != nil {
+		_ = conn.Close()
+		return nil, err
+	}
 	s := t.newStream(conn, tls.Client)
 	s.isRelayed = g.Relayed
 	s.SetDeadline(time.Now().Add(within))
@@ -227,7 +242,7 @@ func (t *transport) handshake(within time.Duration, conn net.Conn, g greeting) (
 	var remote *net.OpError
 	switch {
 	case errors.Is(err, errUnknownKey), errors.As(err, &remote) && remote.Op == "remote error":
-		err = &refusedError{"the key differs"}
+		err = errKeyDiffers
 	case errors.As(err, new(tls.RecordHeaderError)):
 		err = &incompatibleError{cause: errors.New("it does not greet as a node does"), foreign: true}
 	case errors.Is(err, os.ErrDeadlineExceeded):
@@ -272,6 +287,10 @@ func (t *transport) take(conn net.Conn, within time.Duration) {
 	s.SetDeadline(time.Now().Add(within))
 	err := s.readGreeting()
 	t.handshakes.finish(conn)
+	if !t.admitClient(s) {
+		_ = s.Close()
+		return
+	}
 	if err == nil {
 		s.SetDeadline(time.Time{})
 		t.serve(s)

@@ -84,7 +84,8 @@ waits for 30s.
                       node listens on loopback. The node encrypts with the
                       first key, decrypts with any key, and reloads the file
                       when it changes. Default: the keys in HIGHLANDER_KEY.
-  insecure=true       Listen beyond loopback without a key.
+  insecure=true       Without a key, listen beyond loopback, and admit all users
+                      of the host. Default: the cluster belongs to one user.
   label=LABEL         The name of the cluster, up to 255 bytes. Nodes with
                       different labels do not join each other. Default:
                       highlander.

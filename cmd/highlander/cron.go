@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"os"
 	"os/exec"
 	"runtime"
 	"strings"
@@ -19,7 +18,6 @@ import (
 	"highlander/cmd/highlander/internal/cronhost"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cron"
-	"highlander/gossip"
 	"highlander/internal/base/async"
 )
 
@@ -71,10 +69,6 @@ stop signal. A second SIGINT or SIGTERM kills them.
 			if cfg.Cluster.MayForget() {
 				cfg.Log.Warn("this node has no lasting state folder: a restart of all nodes forgets the record of the jobs, with pauses and missed ticks",
 					"remedy", "add state=DIR to the gossip:// URL, with a folder on a disk or volume that lasts")
-			}
-			if os.Geteuid() == 0 && cfg.Cluster.IsOpenToHost() {
-				cfg.Log.Warn("the cluster has no key: any user of this host can start and pause root's jobs, and read their output",
-					"remedy", "set "+gossip.KeyEnv+", or add key-file=FILE to the gossip:// URL")
 			}
 			return node.Cron(cmd.Context(), cfg, flags.config(cmd.ErrOrStderr()))
 		})

@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"highlander/internal/test/suite"
@@ -65,6 +66,50 @@ func TestOnlyAContainersReadOnlyMountExcusesTheOwnerAndMode(t *testing.T) {
 			p.stderr.next("this one starts the cluster")
 		}
 	}
+}
+
+// startAs starts highlander as another user.
+func startAs(t *testing.T, uid uint32, args ...string) *process {
+	t.Helper()
+	p := prepare(t, args...)
+	must(t, os.Chmod(binaryDir, 0o755))
+	p.cmd.Dir, p.cmd.SysProcAttr = "/", &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uid, Gid: uid}}
+	p.start()
+	return p
+}
+
+// The default cluster has fixed ports, so the test needs a network of its own.
+func TestClusterWithoutAKeyBelongsToOneUser(t *testing.T) {
+	t.Parallel()
+	suite.IsolateNetwork(t)
+	const stranger, local = 4242, "gossip://?patience=1m"
+	file := writeFile(t, "crontab", "# id: report\n@reboot echo root has started\n", 0o600)
+	root := start(t, "cron", "--id", "shop", "--file", file, "--cluster", local)
+	root.stderr.next("root has started")
+
+	// With insecure=true, only root's node can refuse.
+	for _, url := range []string{local, local + "&insecure=true"} {
+		for _, args := range [][]string{{"status"}, {"cron", "pause", "shop"}, {"move", "shop"}} {
+			p := startAs(t, stranger, append(args, "--cluster", url)...)
+			p.stderr.next("belongs to another user")
+			p.exits(1)
+		}
+	}
+	intruder := startAs(t, stranger, "serve", "--id", "intruder", "--cluster", local+"&insecure=true", "--", "sleep", "600")
+	intruder.stderr.next("this one starts the cluster")
+	if status := command(t, "status"); !strings.Contains(status, "shop/report") || strings.Contains(status, "intruder") {
+		t.Errorf("root sees:\n%s", status)
+	}
+	intruder.signal(syscall.SIGTERM)
+	intruder.await(intruder.ended, "the intruder to end")
+
+	startAs(t, stranger, "run", "--id", "shop", "--wait", "0", "--conflict-exit-code", "9", "--cluster", local, "--", "true").exits(9)
+	standby := startAs(t, stranger, "serve", "--id", "shop", "--cluster", local, "--", "sleep", "600")
+	standby.stderr.next("another user of this host holds the id", "uid 0")
+	root.signal(syscall.SIGTERM)
+	root.exits(0)
+	standby.stderr.next("command started")
+	awaitOutput(t, []string{"status"}, 0, "shop") // root has no cluster now
 }
 
 func TestInputOfAJobIsInNoCommandLineOrEnvironment(t *testing.T) {

@@ -56,7 +56,6 @@ type Cluster interface {
 	HasQuorum() bool
 	Patience() time.Duration
 	MayForget() bool
-	IsOpenToHost() bool
 }
 
 // Service is a Kubernetes Service that reaches only the holder. Package endpoint implements it.

@@ -85,12 +85,6 @@ func (c *Cluster) Server() string {
 	return withoutSecrets(c.url)
 }
 
-// IsOpenToHost reports whether every user of this host can join and control the cluster, although the user
-// has not asked for that with insecure=true.
-func (c *Cluster) IsOpenToHost() bool {
-	return c.server == nil && len(c.gossip.Keys) == 0 && c.gossip.KeyFile == "" && !c.gossip.Insecure
-}
-
 // Expect returns how many members an embedded cluster should have, or zero.
 func (c *Cluster) Expect() int { return c.gossip.Expect }
 

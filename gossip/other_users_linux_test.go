@@ -1,0 +1,131 @@
+package gossip
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"testing"
+	"time"
+
+	"highlander"
+	"highlander/internal/base/retry"
+	"highlander/internal/hooks"
+	"highlander/internal/test/suite"
+)
+
+// giveAway makes a socket the property of another user.
+func giveAway(t *testing.T, socket interface{ File() (*os.File, error) }) {
+	t.Helper()
+	file, err := socket.File()
+	suite.Must(t, err)
+	suite.Need(t, "chown", errors.Join(file.Chown(4242, 4242), file.Close()))
+}
+
+// joinBesideOtherUser returns a private node, and a node of another user at one of its seeds.
+func joinBesideOtherUser(t *testing.T, otherLabel string, peerTimeout time.Duration) (own, other *Cluster) {
+	t.Helper()
+	join := func(cfg Config) *Cluster {
+		cfg.Expect, cfg.Logger = 1, suite.Logger()
+		c, err := Join(t.Context(), cfg)
+		suite.Must(t, err)
+		t.Cleanup(func() { _ = c.Close() })
+		return c
+	}
+	port, err := Listen("127.0.0.1:0")
+	suite.Must(t, err)
+	t.Cleanup(func() { _ = port.Close() })
+	giveAway(t, port.tcp.(*net.TCPListener))
+	other = join(Config{Port: port, Label: otherLabel, Insecure: true})
+	return join(Config{Bind: "127.0.0.1:0", Join: []string{other.Addr()}, peerTimeout: peerTimeout}), other
+}
+
+// The other user gets the id between the first question and the grant.
+func TestLeaseThatAnotherUserGotAtTheSameTimeIsNotUsed(t *testing.T) {
+	own, other := joinBesideOtherUser(t, DefaultLabel, 0)
+	ctx, cancel := context.WithTimeout(t.Context(), suite.Timeout)
+	defer cancel()
+
+	var others highlander.Lease
+	lease, err := own.acquireOnHost(ctx, "job", func() (*clusterLease, error) {
+		if others == nil {
+			var err error
+			others, err = other.Acquire(ctx, "job", highlander.AcquireOptions{})
+			suite.Must(t, err)
+			go func() {
+				for holder := ""; holder != "uid 4242" && retry.Sleep(ctx, 10*time.Millisecond); {
+					h, _ := own.Lookup(ctx, "job")
+					holder = h.Node
+				}
+				_ = others.Release(ctx)
+			}()
+		}
+		return own.acquire(ctx, "job", highlander.AcquireOptions{})
+	})
+	suite.Must(t, err)
+	if others.Err() == nil {
+		t.Errorf("both users hold the id, with the tokens %d and %d", others.Token(), lease.Token())
+	}
+}
+
+func TestLeaseEndsWhenAFrozenHolderOfAnotherUserWakes(t *testing.T) {
+	own, other := joinBesideOtherUser(t, DefaultLabel, 100*time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), suite.Timeout)
+	defer cancel()
+	_, err := other.Acquire(ctx, "job", highlander.AcquireOptions{})
+	suite.Must(t, err)
+
+	frozen, wake := context.WithCancel(ctx)
+	defer wake()
+	other.agent.post(func() { <-frozen.Done() })
+	lease, err := own.Acquire(ctx, "job", highlander.AcquireOptions{})
+	suite.Must(t, err)
+	wake()
+	select {
+	case <-lease.Done():
+	case <-ctx.Done():
+	}
+	if !errors.Is(lease.Err(), highlander.ErrConflict) {
+		t.Errorf("the lease has the error %v", lease.Err())
+	}
+}
+
+func TestAnotherUserHoldsUpNoOtherLabelAndNoHiddenID(t *testing.T) {
+	for label, id := range map[string]string{"shop": "job", DefaultLabel: hooks.HiddenID("alarm", "job")} {
+		own, other := joinBesideOtherUser(t, label, 0)
+		ctx, cancel := context.WithTimeout(t.Context(), suite.Timeout)
+		defer cancel()
+		for _, c := range []*Cluster{other, own} {
+			_, err := c.Acquire(ctx, id, highlander.AcquireOptions{})
+			suite.Must(t, err)
+		}
+	}
+}
+
+func TestNodeDoesNotTalkToAnotherUser(t *testing.T) {
+	own, other := joinBesideOtherUser(t, DefaultLabel, 0)
+	if _, err := own.greet(suite.Timeout, other.Addr(), greeting{For: forJoining}); !errors.Is(err, errOtherUser) {
+		t.Errorf("the greeting has the error %v", err)
+	}
+
+	udp, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	suite.Must(t, err)
+	defer func() { _ = udp.Close() }()
+	if !own.admitsPacket(udp.LocalAddr()) {
+		t.Error("a packet of this user is dropped")
+	}
+	if giveAway(t, udp); own.admitsPacket(udp.LocalAddr()) {
+		t.Error("a packet of another user is admitted")
+	}
+	if suite.Must(t, udp.Close()); own.admitsPacket(udp.LocalAddr()) {
+		t.Error("a packet from a closed port is admitted")
+	}
+}
+
+func TestOpenPortBeyondLoopbackNeedsAKey(t *testing.T) {
+	port, err := Listen("0.0.0.0:0")
+	suite.Must(t, err)
+	if c, err := Join(t.Context(), Config{Port: port}); err == nil {
+		t.Errorf("%s has no key, and Close returns %v", c.Addr(), c.Close())
+	}
+}
