@@ -360,13 +360,16 @@ func (h *holder) leaveAttemptToNextHolder(ctx context.Context) error {
 	return h.save(ctx)
 }
 
-// wait sleeps until the next step may have work: a tick or retry is due, an attempt has ended, the
-// crontab or its queue has changed, ctx has ended, or a message for the job has arrived. It returns
-// that message, or "".
+// wait sleeps until the next step may have work: a tick or retry is due, an attempt or a pause has
+// ended, the crontab or its queue has changed, ctx has ended, or a message for the job has arrived.
+// It returns that message, or "".
 func (h *holder) wait(ctx context.Context) (message string) {
 	now, sleep := wallClock(), clockCheckInterval
 	if at := h.wakeAt(now); !at.IsZero() && h.mayAdvance(ctx) && !h.isHeldBack() {
 		sleep = min(sleep, at.Sub(now))
+	}
+	if h.PausedUntil != 0 {
+		sleep = min(sleep, h.PausedUntil.time().Sub(now))
 	}
 	if len(h.savedEnds) > 0 {
 		sleep = min(sleep, h.savedEnds.dueAt().Sub(now))

@@ -61,45 +61,7 @@ func (h *holder) followLine(now time.Time) {
 		h.adoptSchedule(now)
 		h.takeOverRunPending = h.takeOverRunPending && h.plan.kind.RunsAtTakeOver
 	}
-	h.followCrontabPause(now, spec.Paused)
-}
-
-// followCrontabPause pauses and resumes the job together with its crontab. A job that an operator
-// has paused individually stays paused.
-//
-// Known limit: while a job's last run is draining on the crontab's previous node, the job has no
-// holder that sees the crontab's pause. If the whole pause falls into that time, the job may
-// afterwards catch up on a tick that was due during the pause.
-func (m *stateMachine) followCrontabPause(now time.Time, paused bool) {
-	// Record the time of a pause or resume only if it happens while this holder is serving the job.
-	// A pause that the holder finds at its start began at an unknown time.
-	if m.knowsCrontab && paused != m.crontabPaused {
-		m.noteCrontabPause(now, paused)
-	}
-	m.crontabPaused, m.knowsCrontab = paused, true
-	if !m.followsCrontab(paused) {
-		m.setPaused(now, paused)
-		m.ByCrontab = paused
-		m.changed = true
-	}
-}
-
-func (m *stateMachine) noteCrontabPause(now time.Time, paused bool) {
-	if paused {
-		m.CrontabPausedAt = milliOf(now)
-	} else {
-		m.CrontabResumedAt = milliOf(now)
-	}
-	m.changed = true
-}
-
-// followsCrontab reports whether the state already reflects the pause of the job's crontab: the job
-// is paused if the crontab is paused, and ByCrontab is clear if the crontab is not paused.
-func (s *state) followsCrontab(paused bool) bool {
-	if paused {
-		return s.Paused
-	}
-	return !s.ByCrontab
+	h.followPauses(now, spec.Pause)
 }
 
 // join updates the state of a job that was added to its crontab, or whose id is served again after
@@ -151,6 +113,7 @@ func (m *stateMachine) dropRunsStartedBy(former *state) {
 func (s *state) inherit(former *state) {
 	s.Paused, s.Since, s.Counts, s.Results = former.Paused, former.Since, former.Counts, former.Results
 	s.ByCrontab, s.PausedAt, s.ResumedAt = former.ByCrontab, former.PausedAt, former.ResumedAt
+	s.PausedUntil, s.PauseReply, s.PausedTicks = former.PausedUntil, former.PauseReply, former.PausedTicks
 	s.CrontabPausedAt, s.CrontabResumedAt = former.CrontabPausedAt, former.CrontabResumedAt
 	s.LastSuccess, s.AcknowledgedAt, s.Output = former.LastSuccess, former.AcknowledgedAt, former.Output
 	// Keep the replies, so that a request that was answered under the former id is not applied

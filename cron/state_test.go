@@ -155,11 +155,14 @@ func TestAllOverlappingRunsFit(t *testing.T) {
 	m.Origin.Source = cronline.Source{Line: 999_999, Command: strings.Repeat(`"`, cronline.MaxCommandLen)}
 	m.PausedAt, m.ResumedAt = milliOf(now), milliOf(now)
 	m.CrontabPausedAt, m.CrontabResumedAt = milliOf(now), milliOf(now)
+	m.PausedUntil, m.PausedTicks = milliOf(now), storedRange{milliOf(now), milliOf(now), 999_999}
 	for _, name := range []Outcome{Succeeded, Failed, TimedOut, Interrupted, Missed, Skipped, countPaused, countTriggered} {
 		m.count(string(name), 9_999_999_999)
 	}
-	for range maxOverlap + MaxResults {
-		if m.handleRequest(now, newRequest(actionTrigger)) {
+	for month := range maxOverlap + MaxResults {
+		r := newRequest(actionTrigger)
+		r.at = milliOf(now.AddDate(0, -month, 0))
+		if m.handleRequest(now, r) {
 			m.markStarted(now.Add(time.Hour))
 		}
 	}

@@ -7,12 +7,15 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
+	"highlander/cmd/highlander/internal/cli/statusview"
 	"highlander/cmd/highlander/internal/cli/target"
 	"highlander/cron"
 	"highlander/internal/crontab/cronline"
+	"highlander/internal/ops/problems"
 )
 
 // cronRequestTimeout is long enough for a take-over.
@@ -60,6 +63,9 @@ Stop fails if there is nothing to stop.`,
 node and across restarts. It does not stop a run that is in progress. An embedded
 cluster without state folders forgets the pause when all nodes restart.
 
+With --for, the pause ends by itself, and "highlander status" says when. Each
+pause replaces the previous pause of the same ID.
+
 If ID is the name of a crontab, all of its jobs are paused, including jobs that
 are added later.`,
 		send: (*cron.Client).Pause,
@@ -70,7 +76,7 @@ are added later.`,
 		name:  "resume",
 		short: "Resume a paused job or crontab",
 		long: `Resume lets a paused job run again from its next tick. The job does not catch up
-on the ticks of the pause.
+on the ticks of the pause. Resume names them, and "cron trigger --tick" runs one.
 
 When you resume a crontab, jobs that were paused individually stay paused. You
 cannot resume a single job while its whole crontab is paused.`,
@@ -107,33 +113,91 @@ func (r cronRequest) command() *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 	}
 	addClusterFlag(cmd)
-	var waits bool
-	var tick time.Time
-	if r.name == "trigger" {
-		cmd.Flags().BoolVar(&waits, "wait", false, "wait for the end of the run, and print its outcome")
-		cmd.Flags().TimeVar(&tick, "tick", tick, []string{time.RFC3339}, "run the past tick at `TIME`, such as 2027-03-01T02:30:00+01:00")
-	}
+	var flags requestFlags
+	flags.add(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		id := args[0]
-		if cmd.Flags().Changed("tick") {
-			r.send = func(c *cron.Client, ctx context.Context, id string) error { return c.TriggerTick(ctx, id, tick) }
+		r, err := flags.applyTo(r, cmd.Flags())
+		if err != nil {
+			return err
 		}
 		return withCluster(cmd, func(ctx context.Context, c *target.Cluster) error {
-			if waits {
+			id := args[0]
+			switch {
+			case flags.waits:
 				trigger := func(ctx context.Context) error { return r.deliver(ctx, c, id) }
 				return triggerAndWait(ctx, id, trigger, c.Inspect, cmd.OutOrStdout(), cmd.ErrOrStderr())
+			case r.name == "resume":
+				return r.runAndNameTicks(ctx, cmd, c, id)
 			}
-			if err := r.deliver(ctx, c, id); err != nil {
-				return err
-			}
-			_, err := fmt.Fprintln(cmd.OutOrStdout(), cli.OneLine(id), r.done)
-			if err == nil && r.ifForgotten != "" && c.ForgetsAtRestart(ctx) {
-				_, err = fmt.Fprintln(cmd.ErrOrStderr(), "highlander:", r.ifForgotten)
-			}
-			return err
+			return r.run(ctx, cmd, c, id)
 		})
 	}
 	return cmd
+}
+
+// requestFlags are the flags that only some requests have.
+type requestFlags struct {
+	waits    bool
+	tick     time.Time
+	pauseFor time.Duration
+}
+
+func (f *requestFlags) add(cmd *cobra.Command) {
+	switch set := cmd.Flags(); cmd.Name() {
+	case "trigger":
+		set.BoolVar(&f.waits, "wait", false, "wait for the end of the run, and print its outcome")
+		set.TimeVar(&f.tick, "tick", time.Time{}, []string{time.RFC3339}, "run the past tick at `TIME`, such as 2027-03-01T02:30:00+01:00")
+	case "pause":
+		set.DurationVar(&f.pauseFor, "for", 0, "end the pause after this long (default: at cron resume)")
+	}
+}
+
+// applyTo returns the request as the flags change it. Its errors are usage errors.
+func (f *requestFlags) applyTo(r cronRequest, set *pflag.FlagSet) (cronRequest, error) {
+	switch {
+	case set.Changed("tick"):
+		r.send = func(c *cron.Client, ctx context.Context, id string) error { return c.TriggerTick(ctx, id, f.tick) }
+	case set.Changed("for") && f.pauseFor <= 0:
+		return r, cli.UsageErrorf("--for %v: it must be above zero", f.pauseFor)
+	case set.Changed("for"):
+		end := time.Now().Add(f.pauseFor)
+		r.send = func(c *cron.Client, ctx context.Context, id string) error { return c.PauseUntil(ctx, id, end) }
+		r.done += " until " + problems.Time(end)
+	}
+	return r, nil
+}
+
+// run delivers the request, and prints its effect.
+func (r cronRequest) run(ctx context.Context, cmd *cobra.Command, c *target.Cluster, id string) error {
+	if err := r.deliver(ctx, c, id); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintln(cmd.OutOrStdout(), cli.OneLine(id), r.done)
+	if err == nil && r.ifForgotten != "" && c.ForgetsAtRestart(ctx) {
+		_, err = fmt.Fprintln(cmd.ErrOrStderr(), "highlander:", r.ifForgotten)
+	}
+	return err
+}
+
+// runAndNameTicks is run for a resume. It also prints the ticks that fell into the pause.
+func (r cronRequest) runAndNameTicks(ctx context.Context, cmd *cobra.Command, c *target.Cluster, id string) error {
+	before, err := c.Inspect(ctx)
+	if err != nil {
+		return err
+	}
+	if err := r.run(ctx, cmd, c, id); err != nil {
+		return err
+	}
+	after, err := c.Inspect(ctx)
+	if err != nil {
+		return fmt.Errorf("read the ticks of the pause: %w", err)
+	}
+
+	list := func(report highlander.Report) statusview.JobList {
+		return statusview.NewJobList(report, []string{id}, time.Now())
+	}
+	_, err = fmt.Fprint(cmd.OutOrStdout(), statusview.PausedTicksText(list(before), list(after)))
+	return err
 }
 
 // deliver sends the request to the holder of id, and waits until the holder has saved its effect.

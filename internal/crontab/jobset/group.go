@@ -26,8 +26,8 @@ type group struct {
 	failed  chan struct{}       // signaled when the nameHolder should repeat the eligibility check
 	check   *nodeCheck          // nil unless the crontab has a name and its node has an eligibility check
 
-	queue  *queue      // the same as set.queue
-	paused atomic.Bool // the whole crontab is paused
+	queue *queue                         // the same as set.queue
+	pause atomic.Pointer[cronline.Pause] // of the whole crontab; never nil
 
 	mu     sync.Mutex
 	pinned int // how many jobs have a run that keeps the crontab from moving: see pin
@@ -48,7 +48,7 @@ func (noLease) Unpin()       {}
 func (noLease) isHeld() bool { return true }
 
 func newGroup(ctx context.Context, s *Set, l setLease, options []highlander.Option) *group {
-	return &group{
+	g := &group{
 		set:     s,
 		queue:   s.queue,
 		lease:   l,
@@ -58,6 +58,8 @@ func newGroup(ctx context.Context, s *Set, l setLease, options []highlander.Opti
 		failed:  make(chan struct{}, 1),
 		changed: make(chan struct{}, 1),
 	}
+	g.pause.Store(new(cronline.Pause))
+	return g
 }
 
 // open starts serving a job, or updates the job if it is already served, and returns its scheduler.

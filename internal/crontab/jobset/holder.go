@@ -96,7 +96,7 @@ type nameHolder struct {
 	recheckAt     <-chan time.Time // nil unless this holder has published a failed check
 
 	saved      joinedJobs           // the jobs that the crontab's checkpoint lists
-	savedPause bool                 // whether the crontab's checkpoint says that the crontab is paused
+	savedPause cronline.Pause       // the pause in the crontab's checkpoint
 	version    []Job                // the jobs of the crontab file that this holder has activated
 	jobs       []Job                // like version, but a renamed job keeps its former id while it has a run
 	successors map[string]successor // the jobs that replace removed jobs, by the removed job's id
@@ -123,8 +123,8 @@ func (h *nameHolder) hold(ctx context.Context) error {
 	if h.saved, err = decodeJoinedJobs(data); err != nil {
 		return err
 	}
-	h.savedPause = cronline.IsPaused(data)
-	h.paused.Store(h.savedPause)
+	h.savedPause, _ = cronline.CutPause(data)
+	h.pause.Store(new(h.savedPause.At(time.Now())))
 
 	var failedCheck error
 	defer func() { h.end(cmp.Or(context.Cause(ctx), failedCheck)) }()
@@ -145,6 +145,8 @@ func (h *nameHolder) hold(ctx context.Context) error {
 			}
 		case message := <-h.messages:
 			err = h.handleMessage(ctx, message)
+		case <-h.pauseEnd():
+			err = h.setPause(ctx, h.pause.Load().At(time.Now()))
 		case <-h.failed:
 			failedCheck = h.recheck(ctx)
 			err = failedCheck
@@ -186,7 +188,7 @@ func (h *nameHolder) activateLatest(ctx context.Context) error {
 	if err := h.activate(ctx); err != nil {
 		return err
 	}
-	h.log.Info("the crontab is active on this node", "jobs", len(h.version), "paused", h.paused.Load())
+	h.log.Info("the crontab is active on this node", "jobs", len(h.version), "paused", h.pause.Load().IsOn)
 	return nil
 }
 
@@ -360,13 +362,13 @@ func (h *nameHolder) joinedJobs() joinedJobs {
 // save writes the list of jobs and the crontab's pause to the crontab's checkpoint, if either has
 // changed.
 func (h *nameHolder) save(ctx context.Context, joined joinedJobs) error {
-	paused := h.paused.Load()
-	if maps.Equal(joined, h.saved) && paused == h.savedPause {
+	pause := *h.pause.Load()
+	if maps.Equal(joined, h.saved) && pause == h.savedPause {
 		return nil
 	}
-	if err := h.state.Save(ctx, joined.encode(paused)); err != nil {
+	if err := h.state.Save(ctx, joined.encode(pause)); err != nil {
 		return err
 	}
-	h.saved, h.savedPause = joined, paused
+	h.saved, h.savedPause = joined, pause
 	return nil
 }

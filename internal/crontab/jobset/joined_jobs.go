@@ -18,7 +18,7 @@ import (
 // it has saved that Join.
 //
 // The list is stored in the crontab's own checkpoint, as the sorted keys after [cronline.Header]
-// and an optional [cronline.PauseMark].
+// and the crontab's [cronline.Pause].
 type joinedJobs map[jobKey]struct{}
 
 // jobKey stands for a job in the crontab's checkpoint. It is the first four bytes of the SHA-256
@@ -27,7 +27,7 @@ type jobKey [4]byte
 
 // MaxNamedJobs is the maximum number of jobs in a named crontab: as many jobKeys as fit into the
 // crontab's checkpoint, rounded down to a multiple of 100.
-const MaxNamedJobs = (highlander.MaxCheckpointLen - len(cronline.Header+cronline.PauseMark)) / len(jobKey{}) / 100 * 100
+const MaxNamedJobs = (highlander.MaxCheckpointLen - len(cronline.Header) - cronline.MaxPauseLen) / len(jobKey{}) / 100 * 100
 
 var errNotCrontab = errors.New("the id has a checkpoint that is not a crontab's, or is of a newer release; use another id, or upgrade this node")
 
@@ -43,11 +43,8 @@ func (j joinedJobs) has(id string) bool {
 	return ok
 }
 
-func (j joinedJobs) encode(paused bool) []byte {
-	data := []byte(cronline.Header)
-	if paused {
-		data = append(data, cronline.PauseMark...)
-	}
+func (j joinedJobs) encode(pause cronline.Pause) []byte {
+	data := pause.AppendTo([]byte(cronline.Header))
 	for _, key := range slices.SortedFunc(maps.Keys(j), func(a, b jobKey) int { return bytes.Compare(a[:], b[:]) }) {
 		data = append(data, key[:]...)
 	}
@@ -56,11 +53,11 @@ func (j joinedJobs) encode(paused bool) []byte {
 
 // storedKeys returns the keys of the jobs in data, which is a named crontab's own checkpoint.
 func storedKeys(data []byte) (iter.Seq[[]byte], error) {
-	keys, ok := bytes.CutPrefix(data, []byte(cronline.Header))
-	if len(data) > 0 && !ok || len(keys)%len(jobKey{}) != 0 {
+	_, keys := cronline.CutPause(data)
+	if len(data) > 0 && !IsCrontab(data) || len(keys)%len(jobKey{}) != 0 {
 		return nil, errNotCrontab
 	}
-	return slices.Chunk(bytes.TrimPrefix(keys, []byte(cronline.PauseMark)), len(jobKey{})), nil
+	return slices.Chunk(keys, len(jobKey{})), nil
 }
 
 func decodeJoinedJobs(data []byte) (joinedJobs, error) {

@@ -3,7 +3,9 @@ package jobset
 import (
 	"fmt"
 	"testing"
+	"time"
 
+	"highlander/internal/crontab/cronline"
 	"highlander/internal/hooks"
 )
 
@@ -12,7 +14,7 @@ func TestLargestCrontabFitsItsCheckpoint(t *testing.T) {
 	for i := range MaxNamedJobs {
 		r.add(fmt.Sprint("job-", i))
 	}
-	must(t, hooks.ValidateCheckpoint(r.encode(true)))
+	must(t, hooks.ValidateCheckpoint(r.encode(cronline.Pause{IsOn: true, Until: time.Now()})))
 }
 
 // The checkpoint of a name must stay readable.

@@ -200,7 +200,7 @@ func (l *line) Spec() cronline.Spec[cron.Job] {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	spec := l.spec
-	spec.Paused, spec.Suspended = l.group.paused.Load(), l.group.isCheckFailing()
+	spec.Pause, spec.Suspended = *l.group.pause.Load(), l.group.isCheckFailing()
 	return spec
 }
 

@@ -2,6 +2,7 @@ package jobset
 
 import (
 	"context"
+	"time"
 
 	"highlander/internal/crontab/cronline"
 )
@@ -12,14 +13,29 @@ import (
 // handleMessage applies an operator's request to pause or resume the whole crontab. It sends no
 // reply, because the client polls the checkpoints for the effect.
 func (h *nameHolder) handleMessage(ctx context.Context, message string) error {
-	if message != cronline.PauseMessage && message != cronline.ResumeMessage {
+	pause, ok := cronline.ParsePause(message)
+	if !pause.At(time.Now()).IsOn { // a pause that is already over ends the current one now
+		pause = cronline.Pause{}
+	}
+	if !ok || pause.Message() == h.pause.Load().Message() {
 		return nil
 	}
 
-	paused := message == cronline.PauseMessage
-	if h.paused.Swap(paused) == paused {
-		return nil
+	h.log.Info("the crontab got a request", "paused", pause.IsOn)
+	return h.setPause(ctx, pause)
+}
+
+// pauseEnd returns a channel that receives a value when the pause should end by itself.
+func (h *nameHolder) pauseEnd() <-chan time.Time {
+	if pause := h.pause.Load(); pause.IsOn && !pause.Until.IsZero() {
+		return time.After(time.Until(pause.Until))
 	}
+	return nil
+}
+
+// setPause passes a pause or its end on to the jobs, and saves it.
+func (h *nameHolder) setPause(ctx context.Context, pause cronline.Pause) error {
+	h.pause.Store(&pause)
 	for _, l := range h.lines {
 		notify(l.changed)
 	}
@@ -28,6 +44,5 @@ func (h *nameHolder) handleMessage(ctx context.Context, message string) error {
 		// saved.
 		l.awaitLeave()
 	}
-	h.log.Info("the crontab got a request", "paused", paused)
 	return h.save(ctx, h.saved)
 }

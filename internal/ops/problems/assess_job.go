@@ -57,6 +57,9 @@ func JobProblems(id highlander.IDStatus, job cron.Status, now time.Time) []Probl
 	if isIdle && tickHasPassed {
 		add(Problem{Kind: Overdue, Since: job.Next, Detail: Host(id.Holder.Node) + " holds it, and has not started that tick"})
 	}
+	if !job.PausedUntil.IsZero() && now.Sub(job.PausedUntil) > overdueAfter {
+		add(Problem{Kind: Overdue, Since: job.PausedUntil, Detail: Host(id.Holder.Node) + " has not ended its pause; use highlander cron resume"})
+	}
 	oldest, _ := oldestActiveRun(job)
 	if hang, found := hangingRun(job, now); found && !isWithinTimeout(oldest, now) {
 		hang.Output = oldest.Output
@@ -185,7 +188,7 @@ func missedTicks(job cron.Status) (_ cron.Result, found bool) {
 // pausedJob returns the warning for a paused job. It mentions a failed last run, because that error is not
 // shown separately while the job is paused.
 func pausedJob(job cron.Status) Problem {
-	p := Problem{Kind: Paused, Detail: "no tick runs until highlander cron resume"}
+	p := Problem{Kind: Paused, Detail: "no tick runs until " + endOfPause(job.PausedUntil)}
 	if run := decisiveRun(job); hasFailed(run) && !cronline.MeansStopped(run.Error) {
 		p.Detail += "; its last run failed"
 	}

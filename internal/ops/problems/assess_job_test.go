@@ -58,8 +58,20 @@ func TestProblemNamesItsTickUntilThatHasBeenRepaired(t *testing.T) {
 
 func TestTickAdviceCanBePasted(t *testing.T) {
 	tick := time.Date(2027, 3, 1, 2, 30, 0, 0, time.FixedZone("east", 3600))
-	const want = `to run that tick: highlander cron trigger --tick 2027-03-01T01:30:00Z -- '-it'\''s $HOME'`
+	const want = `to run the tick: highlander cron trigger --tick 2027-03-01T01:30:00Z -- '-it'\''s $HOME'`
 	if got := TickAdvice("-it's $HOME", tick); got != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestTimedPauseShowsItsEndAndIsOverdueAfterwards(t *testing.T) {
+	for until, want := range map[string]string{
+		"@0":  "paused, no tick runs until " + Time(night),
+		"@-5": "overdue since " + Time(night.Add(-5*time.Minute)) + ", a has not ended its pause; use highlander cron resume",
+	} {
+		id := job(`"paused":true,"until":` + until + `,"until_k":"K","replies":[{"k":"K"}]`)
+		if p := problemOf(id, night); p.Text() != want {
+			t.Errorf("got %q, want %q", p.Text(), want)
+		}
 	}
 }

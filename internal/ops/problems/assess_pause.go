@@ -1,10 +1,12 @@
 package problems
 
 import (
+	"slices"
+	"time"
+
 	"highlander"
 	"highlander/cron"
 	"highlander/internal/crontab/cronline"
-	"slices"
 )
 
 // addCrontabPauses adds one warning for each paused crontab, and removes the warnings of the jobs that are
@@ -26,13 +28,22 @@ func (a Assessment) addCrontabPauses(all []Problem, crontabs map[string]highland
 		if !cronline.IsPaused(id.Checkpoint) {
 			continue
 		}
-		pause := Problem{Kind: Paused, Severity: Paused.severity(), Subject: name, Count: 1, Detail: "no tick of its jobs runs until highlander cron resume"}
+		saved, _ := cronline.CutPause(id.Checkpoint)
+		pause := Problem{Kind: Paused, Severity: Paused.severity(), Subject: name, Count: 1, Detail: "no tick of its jobs runs until " + endOfPause(saved.Until)}
 		all = append(all, pause)
 		if other := a.byID[name].Kind; other == "" || other == NoStandby {
 			a.byID[name] = pause
 		}
 	}
 	return all
+}
+
+// endOfPause says when a pause ends. until is zero if it does not end by itself.
+func endOfPause(until time.Time) string {
+	if until.IsZero() {
+		return "highlander cron resume"
+	}
+	return Time(until)
 }
 
 // isPausedWithCrontab reports whether a job is paused only because its whole crontab is paused.

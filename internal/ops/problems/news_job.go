@@ -20,6 +20,7 @@ const (
 	jobStopped              // an operator stopped a run
 	jobSkipped              // ticks were skipped, as a run was still going; Details.Cause is "a tick" or "ticks"
 	jobMissed               // no run could start in time; Details.Cause is "a tick" or "ticks"
+	jobPausedTicks          // ticks fell into a pause that has ended
 	jobAcknowledged
 	jobPaused
 	jobResumed
@@ -27,7 +28,7 @@ const (
 	crontabResumed
 )
 
-// JobChanges returns the events in a job's saved status: failed runs, skipped and missed ticks, and the latest
+// JobChanges returns the events in a job's saved status: failed runs, ticks that did not run, and the latest
 // stop, reset, pause and resume, including a pause or resume of its crontab. Consecutive failed runs become one
 // change, as do all skipped ticks and all missed ticks, so that a frequent job does not crowd out other events.
 func JobChanges(id string, job cron.Status, lastFailure *highlander.Failure) []Change {
@@ -63,6 +64,7 @@ func JobChanges(id string, job cron.Status, lastFailure *highlander.Failure) []C
 	add(id, skippedAt, Details{job: jobSkipped, Cause: skipped})
 	missedAt, missed := lostTicks(job, cron.Missed)
 	add(id, missedAt, Details{job: jobMissed, Cause: missed})
+	add(id, job.PausedTicks.Last, Details{job: jobPausedTicks})
 
 	add(id, stopped, Details{job: jobStopped})
 	add(id, job.AcknowledgedAt, Details{job: jobAcknowledged})
@@ -98,6 +100,8 @@ func (s Details) describeJobEvent(subject string) string {
 		return fmt.Sprintf("%s skipped %s: an earlier run was still going", subject, s.Cause)
 	case jobMissed:
 		return fmt.Sprintf("%s missed %s: no run could start in time", subject, s.Cause)
+	case jobPausedTicks:
+		return subject + " did not run: its tick fell into a pause"
 	case jobAcknowledged:
 		return "an operator acknowledged the failure of " + subject
 	case jobPaused, crontabPaused:

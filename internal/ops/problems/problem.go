@@ -155,7 +155,7 @@ func TickAdvice(id string, tick time.Time) string {
 	if tick.IsZero() {
 		return ""
 	}
-	return "to run that tick: highlander cron trigger --tick " + tick.UTC().Format(time.RFC3339Nano) + " " + idArgument(id)
+	return "to run the tick: highlander cron trigger --tick " + tick.UTC().Format(time.RFC3339Nano) + " " + idArgument(id)
 }
 
 // idArgument returns id as the last argument of a shell command.

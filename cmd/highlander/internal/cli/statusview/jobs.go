@@ -60,6 +60,7 @@ func NewJobList(report highlander.Report, ids []string, now time.Time) JobList {
 		if err != nil {
 			job.Error = err.Error()
 		} else {
+			status.PausedTicks = status.PausedTicksAt(now)
 			job.Status, job.LastFailure = &status, id.Failure
 			job.removed = jobset.IsRemoved(checkpointOf(report, status.Crontab), id.ID)
 		}
@@ -209,8 +210,11 @@ func (j Job) problemText(now time.Time) string {
 
 // pauseText tells a pause that ends when the crontab is resumed from a pause of the job itself.
 func (j Job) pauseText() string {
-	if j.PausedByCrontab {
+	switch {
+	case j.PausedByCrontab:
 		return "paused with its crontab"
+	case !j.PausedUntil.IsZero():
+		return "paused until " + j.format(j.PausedUntil)
 	}
 	return "paused"
 }
@@ -224,6 +228,7 @@ func (j Job) formatResults() string {
 	if j.Running != nil {
 		results = slices.Concat([]cron.Result{*j.Running}, j.Earlier, results)
 	}
+	results = j.withPausedTicks(results)
 	if len(results) == 0 {
 		return ""
 	}
@@ -251,6 +256,46 @@ func (j Job) formatResults() string {
 	heading := fmt.Sprintf("%s: %d succeeded, %d failed, %d timed out, %d interrupted, %d missed, %d skipped",
 		j.ID, c.Succeeded, c.Failed, c.TimedOut, c.Interrupted, c.Missed, c.Skipped)
 	return "\n" + cli.OneLine(withSource(heading, j.origin.Source)) + "\n" + rows.withDashes().String() + j.formatLastFailure()
+}
+
+// withPausedTicks inserts the ticks of the last pause among results, which are sorted newest first.
+func (j Job) withPausedTicks(results []cron.Result) []cron.Result {
+	ticks := j.PausedTicks
+	if ticks.Count == 0 {
+		return results
+	}
+	i := 0
+	for i < len(results) && results[i].Due().After(ticks.First) {
+		i++
+	}
+	return slices.Concat(results[:i], []cron.Result{{Tick: ticks.First, Ticks: ticks.Count, Outcome: "paused"}}, results[i:])
+}
+
+// PausedTicksText names the ticks that a resume has given up, with a line for each job. before and after
+// are the lists from before and after the resume.
+func PausedTicksText(before, after JobList) string {
+	handled := map[string]time.Time{}
+	for _, job := range before.Jobs {
+		if job.Status != nil && job.Paused {
+			handled[job.ID] = job.Last
+		}
+	}
+
+	var text strings.Builder
+	for _, job := range inFileOrder(after.Jobs, func(j Job) (string, cronline.Origin) { return j.ID, j.origin }) {
+		last, wasPaused := handled[job.ID]
+		if !wasPaused || job.Status == nil || job.Paused || !job.PausedTicks.Last.After(last) {
+			continue
+		}
+		ticks := job.PausedTicks
+		which := "the tick of " + job.format(ticks.Last)
+		if ticks.Count > 1 {
+			which = fmt.Sprintf("%d ticks from %s to %s", ticks.Count, job.format(ticks.First), job.format(ticks.Last))
+		}
+		text.WriteString(cli.OneLine(withSource(job.ID+" did not run "+which, job.origin.Source)) + "\n")
+		text.WriteString(indent + cli.OneLine(problems.TickAdvice(job.ID, ticks.Last)) + "\n")
+	}
+	return text.String()
 }
 
 func (j Job) formatLastFailure() string {
