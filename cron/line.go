@@ -44,7 +44,7 @@ func (s standalone) Lifetime() context.Context                 { return s.lifeti
 func (h *holder) followLine(now time.Time) {
 	spec := h.line.Spec()
 	before := h.plan
-	h.plan, h.suspended = h.planFor(spec), spec.Suspended
+	h.plan, h.suspended, h.dateZone = h.planFor(spec), spec.Suspended, spec.DateZone
 
 	if h.Origin != spec.Origin {
 		h.Origin = spec.Origin

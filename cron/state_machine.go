@@ -31,6 +31,8 @@ type stateMachine struct {
 	log  *slog.Logger
 
 	queueClient queueClient
+	queuedTick  time.Time      // the last tick that has had to wait in the crontab's queue
+	dateZone    *time.Location // see cronline.Spec.DateZone
 
 	reportDue          time.Time // if set, when to stop waiting for an earlier holder to send its runs' results
 	droppedAfterSave   bool      // a run was dropped or requeued after a slow save, and none has started since
@@ -228,8 +230,12 @@ func (m *stateMachine) endRetries() {
 func (m *stateMachine) takeTicks(now time.Time) {
 	first := m.Next
 	count, latest := ticksBetween(m.plan.schedule, m.Last, now)
-	couldStart := count > 0 && m.canOpenRun() && !m.plan.isTooLate(latest, now)
+	if milliOf(latest) == m.Queued { // perhaps under an earlier holder
+		m.queuedTick = latest
+	}
+	couldStart := count > 0 && m.canOpenRun() && !m.isTooLate(latest, now)
 	if couldStart && m.queueBehindOthers(now, latest, count) {
+		m.queuedTick = latest
 		return
 	}
 
@@ -244,7 +250,9 @@ func (m *stateMachine) takeTicks(now time.Time) {
 	switch {
 	case !m.canOpenRun():
 		m.recordNotRun(Skipped, first, count)
-	case m.plan.isTooLate(latest, now):
+	case m.isDayOver(latest, now):
+		m.missDay(now, first, count)
+	case m.isTooLate(latest, now):
 		m.recordNotRun(Missed, first, count)
 	default:
 		m.recordNotRun(Missed, first, count-1)
@@ -253,10 +261,8 @@ func (m *stateMachine) takeTicks(now time.Time) {
 	m.setLast(m.plan, latest)
 }
 
-func (p *plan) isTooLate(tick, now time.Time) bool { return p.MaxLate > 0 && now.Sub(tick) > p.MaxLate }
-
 // dropIfLate is called between the save of a prepared run and its start. It records the run as
-// missed if its tick is by now more than Job.MaxLate ago, and reports whether it has dropped the
+// missed if it is by now too late for its tick, and reports whether it has dropped the
 // run. A run is also dropped if the next tick is already due, but never twice in a row, because on
 // a slow server no run would ever start. Triggered runs, retries and reruns are never dropped.
 func (m *stateMachine) dropIfLate(now time.Time) bool {
@@ -265,13 +271,18 @@ func (m *stateMachine) dropIfLate(now time.Time) bool {
 		return false
 	}
 	superseded := isDue(m.Next, now) && !m.droppedAfterSave
-	if !superseded && !m.plan.isTooLate(run.Tick.time(), now) {
+	if !superseded && !m.isTooLate(run.Tick.time(), now) {
 		return false
 	}
 
 	m.droppedAfterSave = true
 	run.Attempts = 0
-	m.closeRun(run)
+	if !superseded && m.isDayOver(run.Tick.time(), now) {
+		m.missDay(now, run.Tick.time(), 1)
+		m.dropRun(run)
+	} else {
+		m.closeRun(run)
+	}
 	return true
 }
 
@@ -535,8 +546,8 @@ func (m *stateMachine) record(e entry) {
 	if e.Ticks > 0 && len(m.Results) > 0 {
 		if newest := &m.Results[0]; newest.Ticks > 0 && newest.Outcome == e.Outcome && !newest.isAcknowledged() {
 			newest.Ticks += e.Ticks
-			newest.Error = ""
-			if e.Error != "" {
+			newest.Error = e.Error
+			if e.Error == queuedCause(e.Ticks) {
 				newest.Error = queuedCause(newest.Ticks)
 			}
 			return

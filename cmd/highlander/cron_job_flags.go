@@ -57,7 +57,7 @@ func defaultJobFlags() jobFlags {
 func (f *jobFlags) add(set *pflag.FlagSet) {
 	set.StringVar(&f.zoneName, "zone", f.zoneName, "the time `ZONE` of schedules without CRON_TZ, such as Europe/Berlin or local")
 	set.BoolVar(&f.overlap, "overlap", f.overlap, "start a run even if earlier runs of the job are in progress, up to 10 at once")
-	set.DurationVar(&f.maxLate, "max-late", f.maxLate, "record a tick as missed if it would start later than this (default: no limit)")
+	set.DurationVar(&f.maxLate, "max-late", f.maxLate, "record a tick as missed if it would start later than this (default: on a later day, unless the job runs at least hourly)")
 	set.DurationVar(&f.timeout, "timeout", f.timeout, "stop a run after this long (default: no limit)")
 	set.DurationVar(&f.drain, "drain", f.drain, "how long a run may continue when its node stops or the job is moved, before it gets the stop signal")
 	set.DurationVar(&f.shutdown, "shutdown", f.shutdown, "time from the stop signal to SIGKILL")

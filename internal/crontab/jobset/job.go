@@ -21,6 +21,9 @@ type Job struct {
 	// ties when edited crontab lines are matched with removed jobs.
 	Source cronline.Source
 
+	// DateZone is the zone of the command's clock: see [cronline.Spec.DateZone].
+	DateZone *time.Location
+
 	// Definition is everything that the file says about the job, for comparing the copies of the
 	// crontab on different nodes. Only a hash is published: see [Copy.Digest].
 	Definition string

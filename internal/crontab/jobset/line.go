@@ -69,7 +69,7 @@ func (l *line) open(job Job, join *cronline.Join) bool {
 	}
 	l.closed, l.readyToRename = false, false
 	l.spec.Job = &job.Job
-	l.spec.Origin = job.origin
+	l.spec.Origin, l.spec.DateZone = job.origin, job.DateZone
 	if join != nil {
 		l.spec.Join = join
 	}
