@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/base/async"
 	"highlander/internal/crontab/cronline"
 	"highlander/internal/hooks"
 )
@@ -52,6 +53,7 @@ type holder struct {
 	checkedAt     time.Time      // when the eligibility check last ran while the job was queued; otherwise zero
 	joined        *cronline.Join // the start time and history from the crontab that followLine applied last
 	savedEnds     endQueue       // saved results of runs that wait to be passed to the singleton
+	resultQueue   *async.Queue   // calls Job.OnResult
 	reportedAhead bool           // reportClock has logged that the job's last tick is in the future
 }
 
@@ -455,6 +457,7 @@ func (h *holder) save(ctx context.Context) error {
 	}
 	h.ended = nil
 	h.savedEnds.flush(wallClock(), h.control.ReportRun)
+	h.announceResults()
 	h.line.Joined(h.joined)
 	return nil
 }

@@ -106,6 +106,15 @@ type Job struct {
 	// concurrently. Without it, such a tick is skipped.
 	Overlap bool
 
+	// OnResult is called with the final result of each run, and with missed and skipped ticks, on the
+	// holder that has saved the result. The calls come in order, from another goroutine, so they
+	// cannot delay a run. At a shutdown, Serve waits for them for up to five seconds.
+	//
+	// A result is not repeated, so there is no call if the holder dies or loses its server just as
+	// it saves the result. An interrupted run can get a second result, if its node later reports how
+	// the run really ended.
+	OnResult func(Result)
+
 	// Logger receives the log records about ticks and runs; slog.Default if nil. It also receives
 	// the records of the job's singleton, unless Wrap is given highlander.WithLogger.
 	Logger *slog.Logger
@@ -145,6 +154,7 @@ type Scheduler struct {
 	singleton    *highlander.Singleton
 	plan         *plan
 	reportSender *reportSender
+	resultQueue  *async.Queue
 	invalid      error // why the job given to Wrap is invalid; Serve returns it
 }
 
@@ -155,8 +165,8 @@ func Wrap(c highlander.Cluster, job Job, opts ...highlander.Option) *Scheduler {
 	s := &Scheduler{id: job.ID}
 	spec := highlander.ChildSpec{ID: job.ID}
 	if s.plan, s.invalid = newPlanOn(c, job); s.invalid == nil {
-		s.reportSender = newReportSender(c, job.ID)
-		service := &service{cluster: c, reportSender: s.reportSender}
+		s.reportSender, s.resultQueue = newReportSender(c, job.ID), newResultQueue(s.plan)
+		service := &service{cluster: c, reportSender: s.reportSender, resultQueue: s.resultQueue}
 		service.latest.Store(s.plan)
 		spec.Service, spec.Shutdown = hooks.JobService{Job: service}, s.plan.Shutdown
 		defaults := []highlander.Option{highlander.WithLogger(s.plan.Logger), highlander.WithBackoff(retry.MaxChildBackoff)}
@@ -192,6 +202,9 @@ func (s *Scheduler) Serve(ctx context.Context) error {
 	err := s.singleton.Serve(ctx)
 	if ctx.Err() == nil {
 		stopSender()
+	}
+	if !errors.Is(err, highlander.ErrOverrun) { // the program must exit at once
+		s.resultQueue.Flush(onResultTimeout)
 	}
 	return err
 }

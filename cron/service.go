@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/base/async"
 	"highlander/internal/crontab/cronline"
 	"highlander/internal/hooks"
 )
@@ -16,6 +17,7 @@ import (
 type service struct {
 	cluster      highlander.Cluster
 	reportSender *reportSender
+	resultQueue  *async.Queue
 	latest       atomic.Pointer[plan] // the job's current settings; a reload of its crontab replaces them
 
 	// Only the goroutine of the current holder uses these fields.
@@ -63,6 +65,7 @@ func (s *service) newHolder(ctx context.Context, control hooks.Control) *holder 
 		line:         line,
 		planFor:      s.planFor,
 		latest:       &s.latest,
+		resultQueue:  s.resultQueue,
 		attemptEnded: make(chan struct{}, 1),
 	}
 }

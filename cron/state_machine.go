@@ -44,10 +44,11 @@ type stateMachine struct {
 	hasDaemons         bool      // daemons that runs have started are alive; set by holder.answer
 
 	// The remaining fields describe what has happened since the last save.
-	unsaved []attemptReport // this node's attempts that are not started yet, or whose results are not saved
-	changed bool            // the state has to be saved
-	notRun  []entry         // series of missed or skipped ticks, to be logged after the save
-	ended   []runEnd        // final results, which update the id's last failure after the save
+	unsaved  []attemptReport // this node's attempts that are not started yet, or whose results are not saved
+	changed  bool            // the state has to be saved
+	notRun   []entry         // series of missed or skipped ticks, to be logged after the save
+	recorded []Result        // new and corrected results, for Job.OnResult after the save
+	ended    []runEnd        // final results, which update the id's last failure after the save
 }
 
 // newState returns the state of a job at its first deploy. Last is now, so the job does not catch
@@ -538,6 +539,7 @@ func (m *stateMachine) markSaved() {
 // merged into one result, so that the ticks that are skipped during a long run do not displace all
 // other results.
 func (m *stateMachine) record(e entry) {
+	m.recorded = append(m.recorded, m.resultOf(e))
 	m.count(string(e.Outcome), max(e.Ticks, 1))
 	if e.Manual {
 		m.count(countTriggered, 1)
