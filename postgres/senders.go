@@ -23,9 +23,12 @@ import (
 // do so for long, because the operating system reuses process IDs.
 const writerMemory = time.Minute
 
-// maxCheckDelay limits how long a resting node puts off the check of an unknown sender. The holder's renewals
+// maxCheckDelay limits how long a resting node puts off a query about a notification. The holder's renewals
 // wait as long, and must not look late.
 const maxCheckDelay = time.Second
+
+// checkpointPrefix begins the keys of checkpoints.
+const checkpointPrefix = "checkpoint/"
 
 const (
 	// listWriters lists the process IDs of the backends whose login may update the table. A login may get
@@ -39,17 +42,18 @@ where has_any_column_privilege(case pg_stat_get_backend_userid(id)
 	when (select usesysid from pg_stat_get_activity(pg_backend_pid())) then (select to_regrole(quote_ident(current_user)))
 	else pg_stat_get_backend_userid(id) end, (select to_regclass($table)), 'update')`
 
+	readNotified = `select json_agg(json_build_object('key', key, 'revision', concat(xmin, '.', ` + startIdentity + `), 'value', value)) as rows,
+	$isReset as reset from $schema.records where key in ($keys)`
+
 	// Creating or truncating a table writes its row in pg_class.
-	readNotified = `select json_agg(` + asRow + `) as rows,
-	exists (select from pg_class where oid = to_regclass($table) and $isLater) as reset
-from $schema.records where key in ($keys)`
+	isReset = `exists (select from pg_class where oid = to_regclass($table) and $isLater)`
 )
 
-// change is what a notification says. Its record has no key if the table was truncated or created.
+// change is a notification that a node has yet to believe.
 type change struct {
-	store.Record
+	notification
 	sender   uint32 // the process ID of the backend
-	needsRow bool   // the server does not list the sender as a writer
+	needsRow bool   // the server does not list the sender as a writer, or the node does not know the value
 }
 
 // inbox has the changes that a watch has received since it read the table, until it believes or drops them.
@@ -65,30 +69,51 @@ type inbox struct {
 	// always checked against the table's rows.
 	hidesWriters bool
 
-	// dueAt is zero unless the check of an unknown sender is put off. In a deploy, each new node would cost
-	// every node a query at the same moment. So a resting node waits for a random time, unless the change is its
-	// own, or may be an operator's request.
+	// known has the last record of each session, and the rows that were read before their notifications came.
+	// Without those rows, a node would never report a record that changes faster than the node can read it.
+	known map[string]store.Record
+
+	// dueAt is zero unless a query is put off. Each new node of a deploy, and each save of a checkpoint, would
+	// cost every node a query at the same moment. So a resting node waits for a random time, unless the change is
+	// its own, or is about an id and so may be an operator's request.
 	dueAt time.Time
 }
 
+func newInbox(t *table, conn *listener, seen transactions, all []store.Record) *inbox {
+	in := &inbox{table: t, conn: conn, seen: seen, writers: map[uint32]time.Time{}, known: map[string]store.Record{}}
+	for _, r := range all {
+		if isSessionKey(r.Key) {
+			in.known[r.Key] = r
+		}
+	}
+	return in
+}
+
+func isSessionKey(key string) bool { return strings.HasPrefix(key, store.SessionPrefix) }
+
+func (in *inbox) isOwn(c change) bool { return c.sender == in.conn.raw.PgConn().PID() }
+
 func (in *inbox) isUnproven(c change) bool {
-	return c.sender != in.conn.raw.PgConn().PID() && time.Now().After(in.writers[c.sender])
+	return !in.isOwn(c) && time.Now().After(in.writers[c.sender])
 }
 
 // receive takes the notifications from the connection, and reports whether all changes may wait until dueAt.
 func (in *inbox) receive(isResting bool) (mayWait bool) {
 	mayWait = isResting
-	for _, n := range in.conn.raw.received {
-		r, transaction, ok := parseNotification(n.Payload)
-		if !ok || in.seen.includes(transaction) {
+	for _, received := range in.conn.raw.received {
+		n, ok := parseNotification(received.Payload)
+		if !ok || in.seen.includes(n.transaction) {
 			continue
 		}
-		c := change{Record: r, sender: n.PID}
+		c := change{notification: n, sender: received.PID}
 		in.changes = append(in.changes, c)
-		switch isUnproven := in.isUnproven(c); {
-		case n.PID == in.conn.raw.PgConn().PID(), isUnproven && !strings.HasPrefix(r.Key, store.SessionPrefix):
+
+		needsQuery := in.isUnproven(c) || c.isWithheld && c.lastRevision == ""
+		isUrgent := !isSessionKey(c.Key) && !strings.HasPrefix(c.Key, checkpointPrefix)
+		switch {
+		case in.isOwn(c), needsQuery && isUrgent:
 			mayWait = false
-		case isUnproven && in.dueAt.IsZero():
+		case needsQuery && in.dueAt.IsZero():
 			limit := min(in.table.ttl/12, maxCheckDelay)
 			in.dueAt = time.Now().Add(limit/2 + rand.N(limit/2))
 		}
@@ -113,23 +138,50 @@ func (in *inbox) take(ctx context.Context) (changed []store.Record, err error) {
 		}
 	}
 	var keys []string
-	for i, c := range changes {
-		if changes[i].needsRow = in.isUnproven(c); changes[i].needsRow {
+	for i := range changes {
+		c := &changes[i]
+		if c.needsRow = in.isUnproven(*c) || !in.complete(c); c.needsRow {
 			keys = append(keys, c.Key)
 		}
 	}
-	if len(keys) > 0 {
-		isStored, err := in.readNotified(ctx, keys)
-		if err != nil {
-			return nil, err
-		}
-		changes = slices.DeleteFunc(changes, func(c change) bool { return c.needsRow && !isStored(c.Record) })
+	rows, err := in.readRows(ctx, keys)
+	if err != nil {
+		return nil, err
 	}
+	maps.Copy(in.known, rows.byKey)
 
 	for _, c := range changes {
+		if c.needsRow && !rows.confirm(&c) {
+			continue
+		}
 		changed = append(changed, c.Record)
+		if !in.isUnproven(c) {
+			in.table.trigger.note(c.isOldForm)
+		}
+		if c.Revision == "" || !isSessionKey(c.Key) && in.known[c.Key].Revision == c.Revision {
+			delete(in.known, c.Key)
+		}
 	}
 	return changed, nil
+}
+
+// complete fills in the withheld value of a writer's change. It reports false if only the table has that value.
+func (in *inbox) complete(c *change) bool {
+	switch known, isKnown := in.known[c.Key]; {
+	case !c.isWithheld:
+	case in.isOwn(*c) && c.tag == in.conn.tag && in.conn.written[c.Key] != "":
+		c.Value = in.conn.written[c.Key]
+	case isKnown && known.Revision == c.Revision:
+		c.Value = known.Value
+	case isKnown && known.Revision == c.lastRevision:
+		c.Value = c.withHintOf(known.Value)
+	default:
+		return false
+	}
+	if isSessionKey(c.Key) {
+		in.known[c.Key] = c.Record
+	}
+	return true
 }
 
 func (in *inbox) listWriters(ctx context.Context) error {
@@ -146,30 +198,49 @@ func (in *inbox) listWriters(ctx context.Context) error {
 	return nil
 }
 
-// readNotified reads the rows with some keys, and returns a function that reports whether they confirm the
-// record of a notification.
-func (in *inbox) readNotified(ctx context.Context, keys []string) (isStored func(store.Record) bool, err error) {
-	quoted := make([]string, len(keys))
-	for i, key := range keys {
-		quoted[i] = quote(key)
+// notifiedRows is what the table has for the keys of some notifications.
+type notifiedRows struct {
+	byKey   map[string]store.Record
+	isReset bool // the table was truncated or created since the watch has read it
+}
+
+// confirm reports whether the table agrees with a change, and fills in the value if that is withheld.
+func (r notifiedRows) confirm(c *change) bool {
+	if c.Key == "" {
+		return r.isReset
 	}
+	row := r.byKey[c.Key]
+	if c.isWithheld {
+		c.Value = row.Value
+	}
+	return c.Revision == row.Revision && c.Value == row.Value
+}
+
+// readRows reads the rows with some keys. The empty key asks whether the table was reset.
+func (in *inbox) readRows(ctx context.Context, keys []string) (notifiedRows, error) {
+	if len(keys) == 0 {
+		return notifiedRows{}, nil
+	}
+	slices.Sort(keys)
+	var quoted []string
+	for _, key := range slices.Compact(keys) {
+		quoted = append(quoted, quote(key))
+	}
+	reset := "false"
+	if keys[0] == "" {
+		reset = in.table.sql(isReset, "$isLater", in.seen.laterRowSQL())
+	}
+
 	var found struct {
 		Rows  []store.Record
 		Reset bool
 	}
-	sql := in.table.sql(readNotified, "$keys", strings.Join(quoted, ", "), "$isLater", in.seen.laterRowSQL())
-	if err := queryRow(ctx, in.conn, sql, &found); err != nil {
-		return nil, err
+	if err := queryRow(ctx, in.conn, in.table.sql(readNotified, "$keys", strings.Join(quoted, ", "), "$isReset", reset), &found); err != nil {
+		return notifiedRows{}, err
 	}
-
-	rows := map[string]store.Record{}
+	rows := notifiedRows{byKey: map[string]store.Record{}, isReset: found.Reset}
 	for _, r := range found.Rows {
-		rows[r.Key] = r
+		rows.byKey[r.Key] = r
 	}
-	return func(r store.Record) bool {
-		if r.Key == "" {
-			return found.Reset
-		}
-		return r.Revision == rows[r.Key].Revision && r.Value == rows[r.Key].Value
-	}, nil
+	return rows, nil
 }
