@@ -90,6 +90,8 @@ func (s *source) remedy(err error) string {
 	switch {
 	case isForbiddenByFIPS(err):
 		return "in FIPS 140-only mode, use caching_sha2_password with TLS, or a client certificate and no password"
+	case errors.Is(err, errDefaultTLS):
+		return "enable TLS 1.2 or later on the server, or add tls=false to the URL or DSN to connect without encryption"
 	case isOtherHost:
 		return "use a host name that the certificate has, or ssl-mode=VERIFY_CA with ca-file="
 	case isUntrusted:
@@ -120,7 +122,7 @@ func (s *source) remedy(err error) string {
 	case errReadOnlyTransaction:
 		return "the sessions of this pool are read-only: use one that may write"
 	case errInsecureTransport:
-		return "add tls=true or ca-file= to the URL or DSN"
+		return "use tls=true or ca-file= in the URL or DSN"
 	}
 	return ""
 }

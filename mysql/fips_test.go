@@ -25,11 +25,11 @@ func TestNativePasswordIsAnErrorInFIPSMode(t *testing.T) {
 		storetest.First(t, openStore(t, withoutPassword))
 
 		if !servers.IsMariaDB() && !servers.IsMySQL5() { // the default is caching_sha2_password
-			wantError(t, watchError(t, openStore(t, server.URL())), "FIPS", "with TLS")
-			storetest.First(t, openStore(t, server.URL()+"?tls=skip-verify"))
+			wantError(t, watchError(t, openStore(t, server.URL()+"?tls=false")), "FIPS", "with TLS")
+			storetest.First(t, openStore(t, server.URL()))
 			return
 		}
-		for _, url := range []string{server.URL(), server.URL() + "?tls=skip-verify", withoutPassword + "?password-file=" + password} {
+		for _, url := range []string{server.URL(), server.URL() + "?tls=false", server.URL() + "?tls=skip-verify", withoutPassword + "?password-file=" + password} {
 			err := watchError(t, openStore(t, url))
 			wantError(t, err, "FIPS", "caching_sha2_password")
 			if strings.Contains(err.Error(), "check cert-file") {

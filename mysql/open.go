@@ -34,6 +34,8 @@ const (
 // free. So raise SetMaxOpenConns by four for each cluster. Close the cluster before the pool; the cluster
 // does not close the pool.
 //
+// The pool's own settings decide on TLS, and the driver uses none unless its DSN has tls=.
+//
 // Add timeout=5s to the DSN. Without it, dials of a silent address can block a full pool for two
 // minutes, also for the program.
 //
@@ -78,6 +80,9 @@ func New(db *sql.DB, table string, opts ...store.Option) (*store.Cluster, error)
 //
 // The scheme may also be mariadb. docs/reference/urls.md lists the other parameters. An option
 // overrides the corresponding parameter of the URL.
+//
+// Without a parameter for TLS, a TCP connection uses TLS if the server offers it, and does not verify
+// the server.
 //
 // Open does not connect; the cluster connects when it is first used. So an error means that the
 // URL, a file that it names, or an option is not valid.

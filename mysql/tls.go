@@ -8,7 +8,10 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -23,6 +26,8 @@ type tlsParams struct {
 	mode    string // a value of the driver's tls=
 	anyHost bool   // verify the certificate, but not its host name
 	files   smallfile.TLS
+
+	isDefault bool // apply has chosen the mode, as the URL has no parameter for TLS
 }
 
 // sslModes translates ssl-mode of the mysql client, which hosted services put into their URLs.
@@ -48,9 +53,15 @@ func (p *tlsParams) params() []clusterurl.Param {
 }
 
 // apply configures TLS for the driver, which adds the name of the server. The connector adds the files.
+//
+// By default, a TCP connection uses TLS if the server offers it, as with the mysql client. A Unix socket needs
+// none, and a dialer that the program has registered may bring its own.
 func (p *tlsParams) apply(c *mysql.Config) error {
 	if *p == (tlsParams{}) {
-		return nil
+		if !slices.Contains([]string{"", "tcp", "tcp4", "tcp6"}, c.Net) {
+			return nil
+		}
+		p.mode, p.isDefault = "preferred", true
 	}
 	// For TCP, ParseDSN would put its default host into ServerName. A socket has no host.
 	parsed, err := mysql.ParseDSN("unix/?tls=" + url.QueryEscape(cmp.Or(p.mode, "true")))
@@ -90,6 +101,9 @@ func newConnector(config *mysql.Config, security tlsParams) (driver.Connector, e
 	if err != nil || config.TLS == nil {
 		return plain, err
 	}
+	if security.isDefault {
+		return defaultTLSConnector{Connector: plain, config: config}, nil
+	}
 	source, err := security.files.Source(config.TLS)
 	return &connector{Connector: plain, config: config, tls: source, anyHost: security.anyHost}, err
 }
@@ -125,6 +139,33 @@ func (c *connector) Connect(ctx context.Context) (_ driver.Conn, err error) {
 		return nil, fmt.Errorf("%w (%s)", errHandshake, err.Error()) // not wrapped: database/sql would retry ErrBadConn at once
 	}
 	return conn, err
+}
+
+// defaultTLSConnector reports a failed TLS handshake as errDefaultTLS. Like the mysql client, it does not try
+// again without TLS.
+type defaultTLSConnector struct {
+	driver.Connector // only for its Driver method
+	config           *mysql.Config
+}
+
+// Connect implements driver.Connector.
+func (c defaultTLSConnector) Connect(ctx context.Context) (driver.Conn, error) {
+	// Before 1.11, the driver turns TLS off in its connector for good once it has met a server without TLS.
+	current, err := mysql.NewConnector(c.config.Clone())
+	if err != nil {
+		return nil, err
+	}
+	conn, err := current.Connect(ctx)
+	if err == nil || ctx.Err() != nil {
+		return conn, err
+	}
+	// An old server may just close the connection. Outside the handshake, the driver turns that into ErrInvalidConn.
+	netErr, isNetErr := errors.AsType[*net.OpError](err)
+	isClosed := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || isNetErr && netErr.Op == "read"
+	if isClosed || isTLSError(err) {
+		return nil, fmt.Errorf("%w (%w)", errDefaultTLS, err)
+	}
+	return nil, err
 }
 
 // verifyOnlyAuthority has config accept a certificate of its RootCAs for any host name.

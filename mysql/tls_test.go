@@ -8,11 +8,14 @@ import (
 	"crypto/x509/pkix"
 	"database/sql"
 	"encoding/pem"
+	"io"
 	"net"
 	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -52,8 +55,13 @@ func TestTLS(t *testing.T) {
 	server := startServer(t, "--ssl-ca="+cert, "--ssl-cert="+cert, "--ssl-key="+key, "--require-secure-transport=ON")
 	url := server.URL() + "?"
 
-	if err := watchError(t, openStore(t, url)); !strings.Contains(strings.ToUpper(err.Error()), "TLS") {
+	if err := watchError(t, openStore(t, url+"tls=false")); !strings.Contains(strings.ToUpper(err.Error()), "TLS") {
 		t.Errorf("the error %q does not mention TLS", err)
+	}
+	for _, byDefault := range []string{server.URL(), server.DSN()} {
+		v := watch(t, openStore(t, byDefault))
+		v.put("id/a", "without a parameter: "+byDefault)
+		v.watching.Stop()
 	}
 	wantError(t, watchError(t, openStore(t, url+"ca-file="+cert)), "certificate is valid for 192.0.2.1", "ssl-mode=VERIFY_CA")
 
@@ -102,6 +110,98 @@ func TestTLS(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// offerTLS is a server that offers TLS, and passes each connection to handshake once its client has asked for TLS.
+// It counts those requests, and closes a connection whose client logs in without TLS.
+func offerTLS(t *testing.T, network, address string, handshake func(net.Conn)) (_ net.Addr, requests *atomic.Int32) {
+	t.Helper()
+	const (
+		// The protocol, the version, the connection's id, the salt, and capabilities that include TLS.
+		greeting   = "\x0a5.7.20\x00" + "\x01\x00\x00\x00" + "12345678\x00" + "\x00\x8a"
+		requestLen = 32 // of the request for TLS; a login is longer
+	)
+	listener, err := net.Listen(network, address)
+	must(t, err)
+	requests = new(atomic.Int32)
+	var serving sync.WaitGroup
+	t.Cleanup(func() {
+		must(t, listener.Close())
+		serving.Wait()
+	})
+	serving.Go(func() {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			reply := make([]byte, 4+requestLen)
+			if _, err = conn.Write(append([]byte{byte(len(greeting)), 0, 0, 0}, greeting...)); err == nil {
+				_, err = io.ReadFull(conn, reply)
+			}
+			if err == nil && reply[0] == requestLen {
+				requests.Add(1)
+				handshake(conn)
+			}
+			_ = conn.Close()
+		}
+	})
+	return listener.Addr(), requests
+}
+
+func TestFailedDefaultHandshakeNamesItsRemedy(t *testing.T) {
+	t.Parallel()
+	for name, handshake := range map[string]func(net.Conn){
+		"the server hangs up":         func(net.Conn) {},
+		"the server has only TLS 1.1": func(c net.Conn) { _ = tls.Server(c, &tls.Config{MaxVersion: tls.VersionTLS11}).Handshake() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			addr, requests := offerTLS(t, "tcp", "127.0.0.1:0", handshake)
+			s := openStore(t, "mysql://app@"+addr.String()+"/app")
+			for range 20 {
+				wantError(t, watchError(t, s), "handshake has failed", "tls=false")
+			}
+			if n := requests.Load(); n > 8 { // each counts towards max_connect_errors
+				t.Errorf("the node has begun %d handshakes", n)
+			}
+		})
+	}
+}
+
+func TestSocketAndExplicitChoiceUseNoTLS(t *testing.T) {
+	t.Parallel()
+	dir, err := os.MkdirTemp("", "") // the path of a socket must be short
+	must(t, err)
+	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
+	socket := filepath.Join(dir, "socket")
+	_, socketRequests := offerTLS(t, "unix", socket, func(net.Conn) {})
+	addr, tcpRequests := offerTLS(t, "tcp", "127.0.0.1:0", func(net.Conn) {})
+	overTCP := "mysql://app@" + addr.String() + "/app?"
+	for _, url := range []string{overTCP + "socket=" + socket, "app@unix(" + socket + ")/app", overTCP + "tls=false", overTCP + "ssl-mode=DISABLED"} {
+		wantError(t, watchError(t, openStore(t, url)), "has closed the connection")
+		if socketRequests.Load()+tcpRequests.Load() > 0 {
+			t.Fatalf("%s has asked for TLS", url)
+		}
+	}
+}
+
+// A proxy whose server is down closes the connection before its greeting. Logins must go on without a pause.
+func TestClosedConnectionIsNotBlamedOnTLS(t *testing.T) {
+	t.Parallel()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	var serving sync.WaitGroup
+	defer serving.Wait()
+	defer func() { must(t, listener.Close()) }()
+	serving.Go(func() {
+		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			_ = conn.(*net.TCPConn).SetLinger(0)
+			_ = conn.Close()
+		}
+	})
+	if err := watchError(t, openStore(t, "mysql://app@"+listener.Addr().String()+"/app")); strings.Contains(err.Error(), "TLS") {
+		t.Errorf("the error is %q", err)
 	}
 }
 
