@@ -132,7 +132,7 @@ func (t *table) migrate(ctx context.Context, c conn) error {
 		}
 	}
 	if !t.trigger.isRefused.Swap(true) {
-		t.log.Warn("the trigger of the lease table shows output and checkpoints to every role; have the table's owner run what `highlander schema` prints",
+		t.log.Warn("the trigger of the lease table shows output and checkpoints to every role; have an administrator pipe 'highlander schema' into psql",
 			"table", t.qualified("records"), "reason", reason)
 	}
 	return nil

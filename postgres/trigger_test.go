@@ -228,7 +228,7 @@ func TestNodeThatMayNotReplaceTheTriggerSaysWhatToRun(t *testing.T) {
 		var log logBuffer
 		lease := acquire(t, openCluster(t, url, log.option()), "a")
 		must(t, lease.Save(t.Context(), []byte("before")))
-		if log.count("run what `highlander schema` prints") != 1 || log.count(reason) != 1 {
+		if log.count("pipe 'highlander schema' into psql") != 1 || log.count(reason) != 1 {
 			t.Errorf("the log is:\n%s", &log.text)
 		}
 

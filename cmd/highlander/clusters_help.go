@@ -166,7 +166,8 @@ a DSN of go-sql-driver/mysql, in which the password is not escaped.
   socket=FILE         A Unix socket to use instead of HOST:PORT.
   tls=MODE            With true, use TLS and verify the server. With
                       skip-verify, only encrypt. With preferred, encrypt if the
-                      server can. Default: false.
+                      server can. With false, do not encrypt. Default:
+                      preferred, or false on a Unix socket.
   ssl-mode=MODE       An alternative to tls=, with the values VERIFY_IDENTITY,
                       VERIFY_CA, REQUIRED, PREFERRED and DISABLED. VERIFY_CA
                       needs ca-file=, and does not check the host name.
