@@ -10,7 +10,7 @@ import (
 
 func TestLogShowsNoPassword(t *testing.T) {
 	const url = "postgres://app:s3cret@db"
-	attrs := []slog.Attr{slog.String("line", url), slog.Any("error", errors.New(url)), slog.Any("command", []string{"psql", url}), slog.Int("n", 1)}
+	attrs := []slog.Attr{slog.String("line", url), slog.Any("error", errors.New(url)), slog.Any("cause", errors.New("GET /feed?key=s3cret")), slog.Int("n", 1)}
 	for name, wrap := range map[string]func(*slog.Logger) *slog.Logger{"Logger": Logger, "AtOnce": AtOnce} {
 		var text strings.Builder
 		log := wrap(slog.New(slog.NewTextHandler(&text, nil)))
@@ -18,7 +18,7 @@ func TestLogShowsNoPassword(t *testing.T) {
 		Log(log, slog.LevelInfo, url, attrs)
 		Flush(log, time.Hour)
 
-		if got := text.String(); strings.Count(got, "app:xxxxx@db") != 8 || strings.Count(got, "n=1") != 2 {
+		if got := text.String(); strings.Count(got, "app:xxxxx@db") != 6 || strings.Contains(got, "s3cret") || strings.Count(got, "n=1") != 2 {
 			t.Errorf("%s has written:\n%s", name, got)
 		}
 	}

@@ -73,8 +73,9 @@ func compileOnce(patterns ...string) func() []*regexp.Regexp {
 }
 
 // HidePasswords returns text without the passwords of the URLs and connection strings in it, in each
-// form that a cluster URL may have, and without those of settings such as PGPASSWORD=secret. Call it
-// before the text is shortened, which may cut off what marks a password.
+// form that a cluster URL may have, and without those of settings such as PGPASSWORD=secret. It also
+// hides the arguments of a command that bash quotes. Call it before the text is shortened, which may
+// cut off what marks a password.
 //
 // A password with unquoted white space has no recognizable end. It is hidden whole only if its URL
 // is among urls, which may also have texts that are no URL, such as the arguments of a command.
@@ -91,8 +92,7 @@ func HidePasswords(text string, urls ...string) string {
 }
 
 // ForStorage returns an error or output as it may be stored in a cluster: without passwords, colours
-// and the queries of URLs. Call it before the text is shortened. A log has fewer readers, and keeps
-// the queries.
+// and the queries of URLs. Call it before the text is shortened.
 func ForStorage(text string) string {
 	text = HidePasswords(terminalCodes.ReplaceAllString(text, ""))
 	for _, pattern := range queryPatterns() {
@@ -102,6 +102,8 @@ func ForStorage(text string) string {
 }
 
 func hideInPlainText(text string, urls []string) string {
+	text = hideBashQuotes(text)
+
 	// Most lines of a log have neither, and the patterns are slow.
 	if !strings.Contains(text, "@") && !strings.Contains(strings.ToLower(text), "password") {
 		return text
@@ -131,13 +133,13 @@ func hideMatches(text string, pattern *regexp.Regexp) string {
 	return text
 }
 
-// WithoutPasswords returns err or, if its text has a password, an error that hides it and wraps err.
+// WithoutPasswords returns err or, if [ForStorage] would change its text, an error with that text that wraps err.
 func WithoutPasswords(err error) error {
 	if err == nil {
 		return nil
 	}
 	text := err.Error()
-	if shown := HidePasswords(text); shown != text {
+	if shown := ForStorage(text); shown != text {
 		return &substitute{text: shown, wrapped: []error{err}}
 	}
 	return err
