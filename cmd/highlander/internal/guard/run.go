@@ -178,7 +178,7 @@ func (r *commandRun) onStarted(pid int) {
 	// Assume for now that SIGKILL has ended the command. This exit status is returned if the guard dies
 	// before it reports the real status.
 	r.exit = Exit{Code: 128 + int(syscall.SIGKILL), Signal: syscall.SIGKILL}
-	r.log.Info("command started", "pid", pid, "command", r.task.Command.Args)
+	r.log.Info("command started", "pid", pid, "program", r.task.Command.Path) // any argument may be a secret
 	if r.task.Started != nil {
 		r.task.Started(pid)
 	}

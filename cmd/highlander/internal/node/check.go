@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"sync/atomic"
@@ -25,6 +26,10 @@ type CheckConfig struct {
 	HealthArgs []string
 	HealthURL  *url.URL
 	OnlyIfArgs []string
+
+	// PrivateOutput, if it is not nil, logs the last line of a failed command. That line is otherwise part
+	// of the check's error, which the cluster stores.
+	PrivateOutput *slog.Logger
 }
 
 // Checks are the health and eligibility checks of a node.
@@ -49,6 +54,7 @@ func StartChecks(cfg CheckConfig, standby highlander.LeaseInfo) (*Checks, error)
 		if err != nil {
 			return nil, fmt.Errorf("--health-cmd: %w", err)
 		}
+		check.private = cfg.PrivateOutput
 		c.commands = append(c.commands, check)
 		health = append(health, check.run)
 	}
@@ -63,6 +69,7 @@ func StartChecks(cfg CheckConfig, standby highlander.LeaseInfo) (*Checks, error)
 			c.Close()
 			return nil, fmt.Errorf("--only-if: %w", err)
 		}
+		check.private = cfg.PrivateOutput
 		c.commands = append(c.commands, check)
 		c.onlyIf.Check = shared(check.run)
 		c.options = append(c.options, highlander.WithEligibility(c.onlyIf))

@@ -23,6 +23,9 @@ type commandCheck struct {
 	guard   *guard.Client
 	output  *pool.Capture
 
+	private *slog.Logger // see [CheckConfig.PrivateOutput]
+	logged  string       // the line of the last run, if private has logged it
+
 	// busy is a lock that is held during a run, because a run that has timed out may still be ending
 	// when the next run is due.
 	busy chan struct{}
@@ -70,9 +73,13 @@ func (c *commandCheck) run(ctx context.Context) error {
 	case err != nil:
 		return err
 	case exit.Code == 0:
+		c.logged = ""
 		return nil
-	case lastLine != "":
+	case lastLine != "" && c.private == nil:
 		return fmt.Errorf("the check exited with code %d: %s", exit.Code, lastLine)
+	case lastLine != "" && lastLine != c.logged:
+		c.private.Info("check output", "id", lease.ID, "line", lastLine)
+		c.logged = lastLine
 	}
 	return fmt.Errorf("the check exited with code %d", exit.Code)
 }

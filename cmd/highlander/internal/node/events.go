@@ -26,10 +26,11 @@ type EventFile struct {
 	log  *slog.Logger
 }
 
-// OpenEventFile opens the file for appending, and creates it if necessary.
+// OpenEventFile opens the file for appending, and creates it if necessary. Other users cannot read
+// a new file, because errors may contain the output of a check.
 func OpenEventFile(path string, log *slog.Logger) (*EventFile, error) {
 	// Opening a FIFO for writing only would block until it has a reader.
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_RDWR, 0o644)
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_RDWR, 0o640)
 	if err != nil {
 		return nil, fmt.Errorf("--events: %w", err)
 	}

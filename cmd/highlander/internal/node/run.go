@@ -99,6 +99,9 @@ func (c *RunConfig) options() []highlander.Option {
 // Run starts a node, and runs the command whenever the node holds the id. It returns after a signal,
 // or when the command has ended for good. It may be called once in a process.
 func Run(ctx context.Context, nodeCfg Config, cfg RunConfig) (err error) {
+	if cfg.PrivateOutput {
+		cfg.Checks.PrivateOutput = nodeCfg.Log
+	}
 	r := &runner{cfg: cfg, clusterURL: nodeCfg.Cluster.URL(), log: nodeCfg.Log, program: newProgram(cfg.Command, nodeCfg.Cluster.Patience(), nodeCfg.Log)}
 	if !cfg.PrivateOutput {
 		if r.program.output, err = pool.StartRelay(os.Stdout, os.Stderr); err != nil {
