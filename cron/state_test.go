@@ -152,7 +152,7 @@ func TestAllOverlappingRunsFit(t *testing.T) {
 	m.Origin = cronline.Origin{Crontab: strings.Repeat("x", 64), Command: "3fa81c07", Words: strings.Repeat("x", 43), NewID: "3fa81c07"}
 	m.Origin.Parts = strings.Repeat("x", 128)
 	m.LineKey = make([]byte, len(cronline.Key{}))
-	m.Origin.Source = cronline.Source{Line: 999_999, Command: strings.Repeat(`"`, cronline.MaxCommandLen)}
+	m.Origin.Source = cronline.Source{File: strings.Repeat("<", 80), Line: 999_999, Command: strings.Repeat(`"`, cronline.MaxCommandLen)}
 	m.PausedAt, m.ResumedAt = milliOf(now), milliOf(now)
 	m.CrontabPausedAt, m.CrontabResumedAt = milliOf(now), milliOf(now)
 	m.PausedUntil, m.PausedTicks = milliOf(now), storedRange{milliOf(now), milliOf(now), 999_999}

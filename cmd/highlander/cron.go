@@ -30,7 +30,7 @@ func newCronCommand() *cobra.Command {
     --notify 'curl -fsS --data-raw "$HIGHLANDER_MESSAGE" https://ntfy.example'
 
   # A single job needs no file:
-  highlander cron --id report --schedule '30 2 * * *' \
+  highlander cron --id report --schedule '30 2 * * *' --zone UTC \
     --cluster postgres://app@db/app -- ./report`,
 		Long: `The file is an ordinary crontab; take it away from the cron daemon. Two kinds of
 comment apply to the line below them. One names the job, here shop/backup, and the
@@ -45,8 +45,8 @@ HIGHLANDER_ID, HIGHLANDER_NODE and HIGHLANDER_TOKEN in its environment. On a ser
 a tick starts at most once, as long as only one primary accepts writes. An embedded
 cluster needs a quorum and state folders; see "highlander help clusters".
 
-Four defaults differ from cron: schedules are in UTC (--zone), a tick is skipped
-while the previous run is going (--overlap), the latest tick runs late after
+Four defaults differ from cron: outside UTC you name the zone (--zone), a tick is
+skipped while the previous run is going (--overlap), the latest tick runs late after
 downtime (--max-late), and output is logged (--raw-output).
 
 At SIGINT, SIGTERM or SIGHUP, runs have the --drain time to finish, and then get the
@@ -93,10 +93,10 @@ type cronFlags struct {
 	checkOnly bool
 
 	// Set by parse.
-	tab      *cronhost.File // nil without --file
-	content  []byte         // of tab
+	tab      *cronhost.File   // nil without --file
+	content  cronhost.Content // of tab
 	jobs     []cronhost.Job
-	warnings []string // about the crontab or the schedule
+	warnings []cronhost.Warning // about the crontab or the schedule
 }
 
 func addCronFlags(cmd *cobra.Command) *cronFlags {
@@ -107,7 +107,7 @@ func addCronFlags(cmd *cobra.Command) *cronFlags {
 
 	set.StringVar(&f.id, "id", "", "the `NAME` of the crontab or job, the same on every host")
 	set.StringVar(&f.schedule, "schedule", "", "instead of --file, run one command on this `SCHEDULE`: five fields as in a crontab, @daily, or @every 90s")
-	set.StringVar(&f.file, "file", "", "the `CRONTAB` to run; with --id, edits take effect at once")
+	set.StringVar(&f.file, "file", "", "the `CRONTAB` file or directory; with --id, edits are reloaded")
 	set.IntVar(&f.maxRuns, "max-runs", 0, "at most `N` runs go on at once on a node; the others wait, in the order of their ticks and lines (default: 0, no limit)")
 	addSystemFlag(set)
 	addClusterFlag(cmd)
@@ -150,7 +150,7 @@ func (f *cronFlags) parse(cmd *cobra.Command, args []string) error {
 }
 
 func (f *cronFlags) checkMode(cmd *cobra.Command, args []string) error {
-	const example = "as in: highlander cron --id ID --schedule '30 2 * * *' -- COMMAND"
+	const example = "as in: highlander cron --id ID --schedule '30 2 * * *' --zone UTC -- COMMAND"
 	given := cmd.Flags().Changed
 	if given("file") {
 		if given("schedule") || len(args) > 0 {
@@ -200,6 +200,7 @@ func (f *cronFlags) parseCommand(cmd *cobra.Command, args []string) error {
 
 	f.jobs = []cronhost.Job{job}
 	f.warnings = cronhost.ScheduleWarnings(job)
+	f.refuse(cronhost.CheckZone(job))
 	return nil
 }
 
@@ -216,13 +217,13 @@ func (f *cronFlags) parseFile(cmd *cobra.Command) error {
 		f.tab.System = &system
 	}
 
-	data, err := f.tab.Load()
+	content, err := f.tab.Load()
 	if err != nil && !errors.As(err, new(cronhost.ExposedError)) {
 		return cli.UsageErrorf("--file: %w", err)
 	}
-	f.refuse(err)
-	f.content = data
-	f.jobs, f.warnings, err = f.tab.Parse(data)
+	f.refuse(cronhost.SplitErrors(err)...)
+	f.content = content
+	f.jobs, f.warnings, err = f.tab.Parse(content)
 	f.refuse(cronhost.SplitErrors(err)...)
 	return nil
 }
@@ -249,7 +250,7 @@ func (f *cronFlags) logJobs(log *slog.Logger) {
 		return
 	}
 	for _, warning := range f.warnings {
-		log.Warn("check the schedule", "warning", warning)
+		log.Warn("check the schedule", "warning", warning.Text)
 	}
 }
 

@@ -24,8 +24,8 @@ func newCronNextCommand() *cobra.Command {
 		Long: `Next prints the next ticks of a schedule in RFC 3339, one per line. With --file it
 checks a crontab, and prints the ticks of each job with the job's id. A job that
 runs at each take-over shows @reboot in place of a time. If "highlander cron"
-would refuse the file with the same --id, next prints the same errors, and exits
-with 2.
+would refuse the schedule, or the crontab with the same --id, next prints the same
+errors, and exits with 2.
 
 Next needs no cluster, so you can run it in CI. A user, shell or program that is
 missing on this host causes only a warning. Next also accepts the job flags of
@@ -84,7 +84,7 @@ func (f *cronFlags) parseNext(cmd *cobra.Command, args []string) error {
 	case given("file"):
 		return f.parseFile(cmd)
 	case len(args) != 1:
-		return cli.UsageErrorf("one schedule is required, in quotes, as in: highlander cron next '30 2 * * *'")
+		return cli.UsageErrorf("one schedule is required, in quotes, as in: highlander cron next '30 2 * * *' --zone UTC")
 	case given("id") || given("system"):
 		return cli.UsageErrorf("--id and --system have no effect without --file")
 	}
@@ -103,12 +103,12 @@ func (f *cronFlags) parseNext(cmd *cobra.Command, args []string) error {
 func (f *cronFlags) printNotes(w io.Writer) {
 	notes := slices.Clip(f.warnings)
 	if slices.ContainsFunc(f.jobs, func(job cronhost.Job) bool { return cronhost.KindOf(job).RunsAtTakeOver }) {
-		notes = append(notes, "@reboot has no ticks: such a job runs on one node, whenever that node takes it over")
+		notes = append(notes, cronhost.Warning{File: f.file, Text: "@reboot has no ticks: such a job runs on one node, whenever that node takes it over"})
 	}
 	for _, note := range notes {
-		if f.file != "" {
-			note = f.file + ": " + note
+		if note.File != "" {
+			note.Text = note.File + ": " + note.Text
 		}
-		_, _ = fmt.Fprintln(w, "highlander:", cli.OneLine(note))
+		_, _ = fmt.Fprintln(w, "highlander:", cli.OneLine(note.Text))
 	}
 }

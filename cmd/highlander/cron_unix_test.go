@@ -109,7 +109,7 @@ func TestFlagsInACommentApplyToOneJob(t *testing.T) {
 `
 	flags, err := parseCronFlags(t, text, "--overlap", "--timeout", "1h", "--retries", "2")
 	must(t, err)
-	again, _, err := flags.tab.Parse([]byte(text))
+	again, _, err := flags.tab.Parse(flags.content)
 	must(t, err)
 
 	for _, jobs := range [][]cronhost.Job{flags.jobs, again} {
@@ -146,6 +146,9 @@ func TestHostThatIsNotInUTC(t *testing.T) {
 			t.Errorf("%q prints %q and says %q", c.args, printed, said)
 		}
 	}
+
+	checkRefusals(t, strings.Fields("cron --id a --schedule @daily --cluster "+alone+" true"), `"@daily" needs a time zone`)
+	checkRefusals(t, strings.Fields("cron --id a --schedule @hourly --cluster "+alone+" true"))
 
 	flags, err := parseCronFlags(t, "@daily true", "--zone", "local")
 	must(t, err)

@@ -4,7 +4,6 @@ package crontab
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"path"
@@ -24,6 +23,19 @@ type Crontab struct {
 	// Warnings describe lines that are valid, but may not do what their author expects. Each
 	// warning is one line of text that begins with "line N: ".
 	Warnings []string
+
+	// Errors has one error for each bad line, and each begins with "line N: ". Entries then has the
+	// valid lines, so that the caller can check them further. Do not run those lines, because their
+	// ids may differ from the ids in the corrected file.
+	Errors []error
+}
+
+// File is a file for [Parse].
+type File struct {
+	// Path is absolute, or empty. Parse does not open it, and uses it to recognize /etc/crontab and
+	// the files in /etc/cron.d.
+	Path string
+	Data []byte
 }
 
 // Entry is one job of a crontab.
@@ -63,58 +75,66 @@ type Options struct {
 	Zone *time.Location
 
 	// System says whether the jobs have a user column, as in /etc/crontab. If it is nil, Parse
-	// decides from the text of the jobs and from Path, and refuses a file that is ambiguous.
+	// decides from the text of the jobs and from File.Path, and refuses a file that is ambiguous.
 	System *bool
-
-	// Path is the absolute path of the file, or empty. Parse does not open it, and uses it only to
-	// recognize /etc/crontab and the files in /etc/cron.d.
-	Path string
 }
 
-// Parse reads a user's crontab or a system crontab. The result does not depend on the programs or
-// the users of this host.
+// Parse reads the files of a user's crontab or a system crontab, and returns a result for each. Every
+// file has its own variables and may have a user column, but the ids are unique among all files. The
+// result does not depend on the programs or the users of this host.
 //
-// The error joins one error for each bad line, and each begins with "line N: ". The returned
-// Crontab then has the valid lines, so that the caller can check them further. Do not run those
-// lines, because their ids may differ from the ids in the corrected file.
-//
-// Parse refuses a file whose entries together would have more than 64 MiB in [Entry.Env]. Each
+// Parse refuses files whose entries together would have more than 64 MiB in [Entry.Env]. Each
 // variable counts as at least 64 bytes.
-func Parse(data []byte, opts Options) (Crontab, error) {
+func Parse(opts Options, files ...File) []Crontab {
+	zone, envSize := cmp.Or(opts.Zone, time.UTC), 0
+	parsers := make([]*parser, len(files))
+	for i, file := range files {
+		p := &parser{path: file.Path, defaultZone: zone, zone: zone, envSize: &envSize, variables: map[string]variable{}, warned: map[string]bool{}, errors: map[int]error{}}
+		if err := p.parseLines(file.Data); err != nil {
+			p.Crontab, p.errors = Crontab{}, map[int]error{p.line: err}
+		}
+		if p.hasUserColumn(opts) {
+			p.cutUserColumn()
+		}
+		parsers[i] = p
+	}
+	assignIDs(parsers)
+
+	tabs := make([]Crontab, len(files))
+	for i, p := range parsers {
+		p.Entries = slices.DeleteFunc(p.Entries, func(e Entry) bool { return p.errors[e.Line] != nil })
+		for _, line := range slices.Sorted(maps.Keys(p.errors)) {
+			p.Errors = append(p.Errors, fmt.Errorf("line %d: %w", line, p.errors[line]))
+		}
+		tabs[i] = p.Crontab
+	}
+	return tabs
+}
+
+// parseLines parses all lines of a file. It returns an error about p.line if the file is unusable as a whole.
+func (p *parser) parseLines(data []byte) error {
 	text, err := smallfile.Decode(data)
 	lines := splitLines(string(text))
 	if err != nil {
-		return Crontab{}, errors.Join(fmt.Errorf("line %d: %w", len(lines), err))
+		p.line = len(lines)
+		return err
 	}
 
-	zone := cmp.Or(opts.Zone, time.UTC)
-	p := &parser{defaultZone: zone, zone: zone, variables: map[string]variable{}, warned: map[string]bool{}, errors: map[int]error{}}
 	for i, line := range lines {
 		p.line = i + 1
-		if strings.Contains(line, "\x00") { // the other lines are probably not text either, so return only this error
-			return Crontab{}, errors.Join(fmt.Errorf("line %d: %w", p.line, smallfile.ErrNotText))
+		if strings.Contains(line, "\x00") { // the other lines are probably not text either
+			return smallfile.ErrNotText
 		}
 		p.fail(p.line, p.parseLine(line))
-		if p.envSize > maxEnvSize {
-			return Crontab{}, errors.Join(fmt.Errorf("line %d: each job gets a copy of the variables above it, and these copies exceed the limit of %d MiB; "+
-				"use fewer variables, or split the crontab", p.line, maxEnvSize>>20))
+		if *p.envSize > maxEnvSize {
+			return fmt.Errorf("each job gets a copy of the variables above it, and these copies exceed the limit of %d MiB; "+
+				"use fewer variables, or split the crontab", maxEnvSize>>20)
 		}
 	}
 	if p.next.flags != nil {
 		p.warn(p.next.flagsLine, "these flags have no effect, as no job follows; write them above its line")
 	}
-
-	if p.hasUserColumn(opts) {
-		p.cutUserColumn()
-	}
-	p.assignIDs()
-	p.Entries = slices.DeleteFunc(p.Entries, func(e Entry) bool { return p.errors[e.Line] != nil })
-
-	var errs []error
-	for _, line := range slices.Sorted(maps.Keys(p.errors)) {
-		errs = append(errs, fmt.Errorf("line %d: %w", line, p.errors[line]))
-	}
-	return p.Crontab, errors.Join(errs...)
+	return nil
 }
 
 // Each entry has its own copy of the variables, so a small file can need gigabytes. maxEnvSize limits
@@ -133,13 +153,14 @@ type variable struct {
 
 type parser struct {
 	Crontab
+	path        string
 	defaultZone *time.Location
 	errors      map[int]error // by line number
 
 	line      int
 	zone      *time.Location
 	variables map[string]variable // by name
-	envSize   int                 // of all entries; see maxEnvSize
+	envSize   *int                // of the entries of all files; see maxEnvSize
 	next      annotations         // the id and flags for the next entry, from the comments above it
 	warned    map[string]bool     // the variables for which a warning has been given
 }
@@ -210,7 +231,7 @@ func (p *parser) parseAssignment(name, value string) error {
 func (p *parser) copyEnv() (env []string) {
 	for _, v := range slices.SortedFunc(maps.Values(p.variables), func(a, b variable) int { return a.line - b.line }) {
 		env = append(env, v.text)
-		p.envSize += max(len(v.text), minVariableSize)
+		*p.envSize += max(len(v.text), minVariableSize)
 	}
 	return env
 }

@@ -2,7 +2,9 @@ package crontab
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -49,7 +51,7 @@ func TestCrontabAsEditorsSaveIt(t *testing.T) {
 		"tabs":             strings.ReplaceAll(sampleCrontab, "30 2 * * * ", "\t30\t2  *\u00a0*\t*\t"),
 		"trailing spaces":  strings.ReplaceAll(sampleCrontab, "\n", " \n"),
 	} {
-		tab, err := Parse([]byte(text), Options{})
+		tab, err := parseFile([]byte(text), Options{})
 		suite.Must(t, err)
 		var got []string
 		for _, e := range tab.Entries {
@@ -67,7 +69,7 @@ func TestCrontabAsEditorsSaveIt(t *testing.T) {
 func TestBytesOfACommandAreKept(t *testing.T) {
 	for command, id := range map[string]string{"echo caf\xe9": "echo-8cb755d5", "echo a\ufeffb": "echo-9232cfd1"} {
 		for _, mark := range []string{"", "\ufeff"} {
-			tab, err := Parse([]byte(mark+"@daily "+command), Options{})
+			tab, err := parseFile([]byte(mark+"@daily "+command), Options{})
 			suite.Must(t, err)
 			if e := tab.Entries[0]; e.Command != command || e.ID != id {
 				t.Errorf("%q: the command is %q, and the id %s", mark+command, e.Command, e.ID)
@@ -103,7 +105,7 @@ func TestBadCrontabsNameLineFieldAndCause(t *testing.T) {
 		"#\x00\n\x00":                               "line 1: it has a NUL byte; want text in UTF-8, or in UTF-16 with a byte order mark",
 		"\xff\xfe#\x00\n\x00x":                      "line 2: it ends in the middle of a UTF-16 character",
 	} {
-		_, err := Parse([]byte(text), Options{})
+		_, err := parseFile([]byte(text), Options{})
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "s3cret") {
 			t.Errorf("%q: error %v, want %q in it", text, err, want)
 		}
@@ -112,7 +114,7 @@ func TestBadCrontabsNameLineFieldAndCause(t *testing.T) {
 
 func idsOf(t *testing.T, lines ...string) (ids []string) {
 	t.Helper()
-	tab, err := Parse([]byte(strings.Join(lines, "\n")), Options{})
+	tab, err := parseFile([]byte(strings.Join(lines, "\n")), Options{})
 	suite.Must(t, err)
 	for _, e := range tab.Entries {
 		ids = append(ids, e.ID)
@@ -146,7 +148,7 @@ func TestDerivedIDsDoNotDependOnTheLine(t *testing.T) {
 
 func TestAllBadLinesAreReported(t *testing.T) {
 	text := "# id: a\n@daily x\n61 * * * * x\n# id: a\n@daily y\nCRON_TZ=Mars\n@daily z\n@daily\n"
-	tab, err := Parse([]byte(text), Options{})
+	tab, err := parseFile([]byte(text), Options{})
 	var lines []string
 	for line := range strings.Lines(fmt.Sprint(err)) {
 		lines = append(lines, line[:len("line N")])
@@ -158,7 +160,7 @@ func TestAllBadLinesAreReported(t *testing.T) {
 
 func mustParse(t *testing.T, text string) Crontab {
 	t.Helper()
-	tab, err := Parse([]byte(text), Options{})
+	tab, err := parseFile([]byte(text), Options{})
 	if err != nil {
 		t.Fatalf("%q: %v", text, err)
 	}
@@ -247,7 +249,7 @@ func FuzzParseCrontab(f *testing.F) {
 	f.Add([]byte(sampleCrontab))
 	f.Add([]byte("\xff\xfe#\x00"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		tab, err := Parse(data, Options{})
+		tab, err := parseFile(data, Options{})
 		if err != nil {
 			for line := range strings.Lines(err.Error()) {
 				if !strings.HasPrefix(line, "line ") || strings.Contains(line, "\r") {
@@ -265,7 +267,7 @@ func FuzzParseCrontab(f *testing.F) {
 
 func TestEmptyMAILTOIsNoWarning(t *testing.T) {
 	for text, want := range map[string]int{`MAILTO=""`: 0, "MAILTO=": 0, "MAILTO = ''": 0, "MAILTO=\"\"\nMAILTO=ops": 1} {
-		tab, err := Parse([]byte(text+"\n@daily ./report\n"), Options{})
+		tab, err := parseFile([]byte(text+"\n@daily ./report\n"), Options{})
 		suite.Must(t, err)
 		if len(tab.Warnings) != want {
 			t.Errorf("%q: warnings %q, want %d", text, tab.Warnings, want)
@@ -293,9 +295,37 @@ func TestCopiesOfVariablesAreLimited(t *testing.T) {
 	for _, variables := range []string{short.String(), long} {
 		text := variables + strings.Repeat("@daily x\n", 1030)
 		want := fmt.Sprintf("line %d: each job gets a copy of the variables", strings.Count(variables, "\n")+1025)
-		tab, err := Parse([]byte(text), Options{})
+		tab, err := parseFile([]byte(text), Options{})
 		if got := fmt.Sprint(err); !strings.HasPrefix(got, want) || strings.Contains(got, "\n") || len(tab.Entries) > 0 {
 			t.Errorf("%d entries and the error %q, want only %q", len(tab.Entries), got, want)
+		}
+	}
+}
+
+// parseFile parses a crontab that has one file.
+func parseFile(data []byte, opts Options) (Crontab, error) {
+	tab := Parse(opts, File{Data: data})[0]
+	return tab, errors.Join(tab.Errors...)
+}
+
+func TestFilesShareOnlyTheirIDs(t *testing.T) {
+	first := File{Path: "/srv/a", Data: []byte("CRON_TZ=Asia/Tokyo\n@daily root ./report\n# id: sync\n@daily root ./sync\n# id: left\n# highlander: --overlap")}
+	second := File{Path: "/srv/b", Data: []byte("@daily ./clean\n# id: sync\n@daily ./sync\n")}
+	tabs := Parse(Options{}, first, second)
+
+	alone, _ := parseFile(second.Data, Options{})
+	if !reflect.DeepEqual(tabs[1].Entries, alone.Entries[:1]) {
+		t.Errorf("after another file, the entries are %+v, want %+v", tabs[1].Entries, alone.Entries[:1])
+	}
+	if err := errors.Join(tabs[1].Errors...); err == nil || !strings.HasPrefix(err.Error(), `line 3: id "sync": the job in line 4 of a has it`) {
+		t.Errorf("the error is %v", err)
+	}
+
+	tabs = Parse(Options{}, File{Data: []byte("A=1\n@daily ./report")}, File{Data: []byte("A=2\n@daily ./report")})
+	joined, _ := parseFile([]byte("A=1\n@daily ./report\nA=2\n@daily ./report"), Options{})
+	for i, tab := range tabs {
+		if len(tab.Entries) != 1 || tab.Entries[0].ID != joined.Entries[i].ID {
+			t.Errorf("file %d has %+v, want the id %s as in one file", i, tab, joined.Entries[i].ID)
 		}
 	}
 }

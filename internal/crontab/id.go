@@ -12,29 +12,35 @@ import (
 )
 
 // assignIDs derives an id for each entry that has no id comment. The id does not depend on the
-// entry's position in the file: it is the name of the program and a hash of the command. If several
+// entry's position, or on its file: it is the name of the program and a hash of the command. If several
 // entries have the same command, the hash also covers the schedule, and if they have the same
 // schedule too, it also covers the variables. Entries that are identical in all of these are
 // numbered in the order of the file.
 //
 // All releases must derive the same ids, because a job that had two ids would run twice.
-func (p *parser) assignIDs() {
-	entries := p.Entries
+func assignIDs(files []*parser) {
+	type place struct {
+		*Entry
+		file *parser
+	}
+	var entries []place
 	alike := map[string]int{}
-	for _, e := range entries {
-		if e.ID == "" {
-			for _, id := range candidateIDs(e) {
-				alike[id]++
+	for _, file := range files {
+		for i, e := range file.Entries {
+			entries = append(entries, place{&file.Entries[i], file})
+			if e.ID == "" {
+				for _, id := range candidateIDs(e) {
+					alike[id]++
+				}
 			}
 		}
 	}
 
-	lines := map[string]int{}  // the line number of each id
-	copies := map[string]int{} // counts identical entries, to number their ids
-	for i := range entries {
-		e := &entries[i]
+	owners := map[string]place{} // by id
+	copies := map[string]int{}   // counts identical entries, to number their ids
+	for _, e := range entries {
 		if e.ID == "" {
-			ids := candidateIDs(*e)
+			ids := candidateIDs(*e.Entry)
 			if unique := slices.IndexFunc(ids, func(id string) bool { return alike[id] == 1 }); unique >= 0 {
 				e.ID = ids[unique]
 			} else {
@@ -44,10 +50,14 @@ func (p *parser) assignIDs() {
 			}
 		}
 
-		if line, taken := lines[e.ID]; taken {
-			p.fail(e.Line, fmt.Errorf("id %q: the job in line %d has it, too; each job needs its own", e.ID, line))
+		if owner, taken := owners[e.ID]; taken {
+			where := fmt.Sprintf("line %d", owner.Line)
+			if owner.file != e.file {
+				where += " of " + path.Base(owner.file.path)
+			}
+			e.file.fail(e.Line, fmt.Errorf("id %q: the job in %s has it, too; each job needs its own", e.ID, where))
 		}
-		lines[e.ID] = e.Line
+		owners[e.ID] = e
 	}
 }
 

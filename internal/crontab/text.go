@@ -10,10 +10,12 @@ import (
 	"highlander/cron"
 )
 
+var lineEnd = regexp.MustCompile(`\r*\n|\r`)
+
 // splitLines splits a crontab into trimmed lines. It accepts the line ends of Unix, Windows and
 // classic Mac OS.
 func splitLines(text string) []string {
-	lines := regexp.MustCompile(`\r*\n|\r`).Split(strings.TrimSuffix(text, "\x1a"), -1)
+	lines := lineEnd.Split(strings.TrimSuffix(text, "\x1a"), -1)
 	for i, line := range lines {
 		// Any line can begin with a byte order mark, because files may have been concatenated.
 		lines[i] = strings.TrimSpace(strings.TrimPrefix(line, "\ufeff"))

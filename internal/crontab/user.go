@@ -147,7 +147,7 @@ func (p *parser) hasUserColumn(opts Options) bool {
 	case has(notUser):
 		return false
 
-	case isSystemPath(opts.Path):
+	case isSystemPath(p.path):
 		return has(probablyUser) || !has(probablyProgram) && has(perhapsUser)
 
 	case has(probablyUser):

@@ -1,6 +1,7 @@
 package crontab
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -13,8 +14,9 @@ func dailyJobs(commands string) []byte {
 }
 
 // usersOf returns the users of the jobs, or "refused" if the error names the flag that decides.
-func usersOf(opts Options, commands string) string {
-	tab, err := Parse(dailyJobs(commands), opts)
+func usersOf(opts Options, path, commands string) string {
+	tab := Parse(opts, File{Path: path, Data: dailyJobs(commands)})[0]
+	err := errors.Join(tab.Errors...)
 	switch {
 	case err != nil && strings.Contains(err.Error(), "--system or --system=false"):
 		return "refused"
@@ -63,7 +65,7 @@ func TestUserColumnIsFoundByTextAndPath(t *testing.T) {
 		{"deploy /srv/site | ./report", "", ""},
 	} {
 		for path, want := range map[string]string{"": c.inACopy, "/srv/shop": c.inACopy, "/etc/crontab": c.atSystemPath, "/etc/cron.d/shop": c.atSystemPath} {
-			if got := usersOf(Options{Path: path}, c.commands); got != want {
+			if got := usersOf(Options{}, path, c.commands); got != want {
 				t.Errorf("%q at %q: users %q, want %q", c.commands, path, got, want)
 			}
 		}
@@ -80,7 +82,7 @@ func TestSystemOverridesTextAndPath(t *testing.T) {
 		{true, "root", `line 1: command: it is missing; write it after the user "root"`},
 		{true, "KEY=s3cret ./a", "line 1: user: a name such as www-data is required"},
 	} {
-		if got := usersOf(Options{System: &c.system, Path: "/etc/crontab"}, c.commands); !strings.HasPrefix(got, c.want) || c.want == "" && got != "" {
+		if got := usersOf(Options{System: &c.system}, "/etc/crontab", c.commands); !strings.HasPrefix(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%q with System %v: %q, want %q", c.commands, c.system, got, c.want)
 		}
 	}
@@ -88,7 +90,7 @@ func TestSystemOverridesTextAndPath(t *testing.T) {
 
 func TestIDsOfASystemCrontab(t *testing.T) {
 	parse := func(system bool) []Entry {
-		tab, err := Parse(dailyJobs("root cd /srv && ./clean | nobody cd /srv && ./clean | shop /srv/sweep &"), Options{System: &system})
+		tab, err := parseFile(dailyJobs("root cd /srv && ./clean | nobody cd /srv && ./clean | shop /srv/sweep &"), Options{System: &system})
 		suite.Must(t, err)
 		return tab.Entries
 	}

@@ -34,15 +34,17 @@ const isSameTable = (a, b) => !hasCard(a) && !hasCard(b) && crontabOf(a) === cro
 // compareNames sorts by id, but keeps the lines of a crontab in the order of their file.
 function compareNames(a, b) {
   const nameOf = (row) => (row.job?.line ? (row.job.crontab ?? "") : row.id);
-  if (nameOf(a) === nameOf(b)) return (a.job?.line ?? 0) - (b.job?.line ?? 0);
-  return nameOf(a) < nameOf(b) ? -1 : 1;
+  const fileOf = (row) => row.job?.file ?? "";
+  if (nameOf(a) !== nameOf(b)) return nameOf(a) < nameOf(b) ? -1 : 1;
+  if (fileOf(a) !== fileOf(b)) return fileOf(a) < fileOf(b) ? -1 : 1;
+  return (a.job?.line ?? 0) - (b.job?.line ?? 0);
 }
 
 export function drawIDs() {
   const wanted = $("search").value.trim().toLowerCase();
   $("search").hidden = state.ids.length <= searchFrom && !wanted;
 
-  const isWanted = (row) => [row.id, row.job?.command].some((text) => text?.toLowerCase().includes(wanted));
+  const isWanted = (row) => [row.id, row.job?.file, row.job?.command].some((text) => text?.toLowerCase().includes(wanted));
   const found = state.ids.filter(isWanted).sort((a, b) => rankOf(a) - rankOf(b) || compareNames(a, b));
   const shown = found.slice(0, shownIDs), withTimeline = shown.filter((row) => !row.job), period = windowOf(withTimeline);
   updateList($("ids"), shown.map((row, i) => drawID(row, period, i > 0 && isSameTable(shown[i - 1], row))));

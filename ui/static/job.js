@@ -58,7 +58,8 @@ export function drawSchedule({ schedule, zone }) {
 }
 
 // drawSource shows which line of a crontab a job is.
-export const drawSource = ({ line, command }) => line && make("p", { class: "source" }, `line ${line}`, command && [": ", make("code", {}, command)]);
+export const drawSource = ({ file, line, command }) =>
+  line && make("p", { class: "source" }, `line ${line}`, file && ` of ${file}`, command && [": ", make("code", {}, command)]);
 
 // drawTicks shows the whole schedule, the next tick and the last success.
 export function drawTicks(job) {

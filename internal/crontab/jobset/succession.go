@@ -1,6 +1,7 @@
 package jobset
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -79,12 +80,14 @@ func predecessors(joining []Job, removed []removedJob) map[string]*removedJob {
 		for i := range removed {
 			if r := &removed[i]; r.isSameLine(job) || r.hasScheduleOf(job) {
 				shared, different := r.compare(job)
-				rank := []int{oneUnless(r.wasToBecome(job)), oneUnless(r.isSameLine(job)), oneUnless(r.inPreviousVersion), -shared, different, r.origin.Source.Line}
+				rank := []int{oneUnless(r.wasToBecome(job)), oneUnless(r.isSameLine(job)), oneUnless(r.inPreviousVersion), -shared, different}
 				pairs = append(pairs, pair{job.ID, r, rank})
 			}
 		}
 	}
-	slices.SortStableFunc(pairs, func(a, b pair) int { return slices.Compare(a.rank, b.rank) })
+	slices.SortStableFunc(pairs, func(a, b pair) int {
+		return cmp.Or(slices.Compare(a.rank, b.rank), a.removed.origin.Source.Compare(b.removed.origin.Source))
+	})
 
 	found, taken := map[string]*removedJob{}, map[string]bool{}
 	for _, p := range pairs {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -189,13 +188,13 @@ func nameMembers(group []Problem) string {
 	crontab := group[0].crontab
 	if crontab == "" || slices.ContainsFunc(group, func(p Problem) bool { return p.crontab != crontab || p.Line == 0 }) {
 		for _, p := range group[:maxNamed] {
-			names = append(names, WithLine(p.Subject, p.Line))
+			names = append(names, WithLine(p.Subject, p.Source))
 		}
 		return strings.Join(names, ", ") + ", ..."
 	}
 
-	for _, p := range slices.SortedFunc(slices.Values(group), func(a, b Problem) int { return a.Line - b.Line }) {
-		names = append(names, strconv.Itoa(p.Line))
+	for _, p := range slices.SortedFunc(slices.Values(group), func(a, b Problem) int { return a.Compare(b.Source) }) {
+		names = append(names, p.Position())
 	}
 	if len(names) > maxLineNumbers {
 		names = append(names[:maxLineNumbers], "...")
@@ -204,9 +203,9 @@ func nameMembers(group []Problem) string {
 }
 
 // WithLine returns a text such as "report (line 12)", or only the id if it has no line in a crontab.
-func WithLine(id string, line int) string {
-	if line == 0 {
+func WithLine(id string, source cronline.Source) string {
+	if source.Line == 0 {
 		return id
 	}
-	return fmt.Sprintf("%s (line %d)", id, line)
+	return fmt.Sprintf("%s (%s)", id, source.Place())
 }

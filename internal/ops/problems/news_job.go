@@ -32,7 +32,7 @@ const (
 // stop, reset, pause and resume, including a pause or resume of its crontab. Consecutive failed runs become one
 // change, as do all skipped ticks and all missed ticks, so that a frequent job does not crowd out other events.
 func JobChanges(id string, job cron.Status, lastFailure *highlander.Failure) []Change {
-	id = WithLine(id, job.Line)
+	id = WithLine(id, cronline.Source{File: job.File, Line: job.Line})
 	var changes []Change
 	add := func(subject string, at time.Time, details Details) {
 		if !at.IsZero() {

@@ -2,15 +2,17 @@ package story
 
 import (
 	"slices"
+	"strconv"
 
 	"highlander/internal/crontab/cronline"
 	"highlander/internal/crontab/jobset"
 )
 
-// sourceIn returns the place and the command of a line in a version. Each version moves all lines.
+// sourceIn returns the place and the command of a line in a version. Each version moves all lines
+// to another file.
 func (c Crontab) sourceIn(v Version, line Line) cronline.Source {
 	i := slices.IndexFunc(c.Lines, func(l Line) bool { return l.ID == line.ID })
-	return cronline.Source{Line: int(v) + i, Command: line.commandIn(v)}
+	return cronline.Source{File: "file-" + strconv.Itoa(int(v)), Line: int(v) + i, Command: line.commandIn(v)}
 }
 
 // checkSources requires that the jobs of the active version have its line numbers and commands.

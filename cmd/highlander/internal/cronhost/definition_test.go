@@ -8,9 +8,9 @@ import (
 
 func TestDefinitionHasAllThatAFileSaysAboutAJob(t *testing.T) {
 	definitionIn := func(text string) string {
-		tab, err := crontab.Parse([]byte(text), crontab.Options{})
-		if err != nil {
-			t.Fatal(err)
+		tab := crontab.Parse(crontab.Options{}, crontab.File{Data: []byte(text)})[0]
+		if len(tab.Errors) > 0 {
+			t.Fatal(tab.Errors)
 		}
 		return definitionOf(tab.Entries[0])
 	}

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -23,14 +22,9 @@ import (
 	"highlander/internal/crontab/jobset"
 )
 
-const (
-	defaultShell = "/bin/sh"
+const defaultShell = "/bin/sh"
 
-	// maxSize keeps a wrong file, such as /dev/zero, from being read for ever.
-	maxSize = 1 << 20
-)
-
-// File is a crontab file, and how to make jobs of its lines.
+// File is a crontab, which is a file or a directory of files, and how to make jobs of its lines.
 type File struct {
 	Path   string
 	Name   string         // of the crontab; empty if it has none
@@ -44,123 +38,119 @@ type File struct {
 	// the comments above its line, and may override zone.
 	NewJob func(zone *time.Location, flags []string) (Job, error)
 
-	mount fileMount // set by Load
+	mounts mounts // set by Load
 }
 
-// ExposedError refuses a crontab that other users can change.
-type ExposedError string
-
-func (e ExposedError) Error() string { return string(e) }
-
-// Load reads the file for the first time. With an [ExposedError] it also returns the content, so that its
-// other refusals can be listed.
-func (f *File) Load() ([]byte, error) {
-	f.mount = mountOf(f.Path)
+// Load reads the crontab for the first time. With an error that joins [ExposedError]s it also returns the
+// content, so that its other refusals can be listed.
+func (f *File) Load() (Content, error) {
+	f.mounts = mountsOf(f.Path)
 	return f.read()
 }
 
-func (f *File) read() ([]byte, error) {
-	file, err := os.Open(f.Path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = file.Close() }()
-
-	data, err := io.ReadAll(io.LimitReader(file, maxSize+1))
-	if len(data) > maxSize {
-		return nil, fmt.Errorf("%s is too large; at most %d bytes are allowed", f.Path, maxSize)
-	}
-	return data, cmp.Or(err, checkWriters(file))
-}
-
 // Parse returns the jobs of a crontab, whose ids lack its name. The error joins one error for each bad line
-// and each refusal, which begins with the name of the file. If all lines are valid, Parse returns the jobs
-// of a refused file too, so that their ticks can be printed. They must not run.
+// and each refusal, which begins with the path of the file. If all lines are valid, Parse returns the jobs
+// of a refused crontab too, so that their ticks can be printed. They must not run.
 //
 // The start of "highlander cron", each reload and "cron next" all call Parse, so it is the place for
 // refusals and warnings about a crontab.
-func (f *File) Parse(data []byte) (jobs []Job, warnings []string, err error) {
-	path, _ := filepath.Abs(f.Path) // without a path, the text decides
-	tab, err := crontab.Parse(data, crontab.Options{Zone: f.Zone, System: f.System, Path: filepath.ToSlash(path)})
-	b := &jobBuilder{file: f, warnings: tab.Warnings, errs: SplitErrors(err)}
-	for _, entry := range tab.Entries {
-		job, err := b.build(entry)
-		if err != nil {
-			b.errs = append(b.errs, fmt.Errorf("line %d: %w", entry.Line, err))
-			continue
-		}
-		jobs = append(jobs, job)
+func (f *File) Parse(content Content) (jobs []Job, warnings []Warning, err error) {
+	abs, _ := filepath.Abs(f.Path) // without a path, the text decides on the user column
+	files := make([]crontab.File, len(content.parts))
+	for i, p := range content.parts {
+		files[i] = crontab.File{Path: filepath.ToSlash(filepath.Join(abs, p.name)), Data: p.data}
 	}
+	tabs := crontab.Parse(crontab.Options{Zone: f.Zone, System: f.System}, files...)
 
-	slices.SortStableFunc(b.errs, func(a, b error) int { return lineOf(a.Error()) - lineOf(b.Error()) })
-	err = f.joinErrors(append(b.errs, f.refusals(tab.Entries, jobs)...))
-	if len(b.errs) > 0 {
+	var errs []error
+	for i, tab := range tabs {
+		b := &jobBuilder{file: f, name: content.parts[i].name, errs: tab.Errors, warnings: tab.Warnings}
+		jobs = append(jobs, b.buildAll(tab.Entries)...)
+		errs = append(errs, f.errorsAbout(b.name, b.errs...)...)
+		for _, text := range b.warnings {
+			warnings = append(warnings, Warning{f.pathOf(b.name), text})
+		}
+	}
+	err = errors.Join(append(errs, f.refusals(content, tabs, jobs)...)...)
+	if len(errs) > 0 {
 		return nil, nil, err
 	}
 
-	slices.SortStableFunc(b.warnings, func(a, b string) int { return lineOf(a) - lineOf(b) })
-	if len(jobs) == 0 {
-		b.warnings = append(b.warnings, "it has no job; highlander cron waits for a reload")
+	for _, name := range content.skipped {
+		warnings = append(warnings, Warning{f.pathOf(name), "it is not read; only a file whose name has letters, digits, _ and -, or ends in .cron or .crontab, is a crontab"})
 	}
-	return jobs, b.warnings, err
+	if len(jobs) == 0 {
+		warnings = append(warnings, Warning{f.Path, "it has no job; highlander cron waits for a reload"})
+	}
+	return jobs, warnings, err
 }
 
-// refusals returns the reasons not to run a crontab, other than its bad lines.
-func (f *File) refusals(entries []crontab.Entry, jobs []Job) (errs []error) {
-	if path := pathForCron("/", f.Path); path != "" {
-		errs = append(errs, fmt.Errorf("this host's cron daemon runs it too; move %s out of cron's reach, such as to /etc/highlander", path))
+// refusals returns the reasons not to run a crontab, other than its bad lines. tabs are the parsed parts of content.
+func (f *File) refusals(content Content, tabs []crontab.Crontab, jobs []Job) []error {
+	var whole, ofFiles []error
+	daemon := findCronDaemon("/")
+	if err := daemon.check(f.Path); err != nil {
+		whole, daemon = append(whole, err), nil // one error is enough for all its files
 	}
 	if err := CheckZone(jobs...); err != nil {
-		errs = append(errs, fmt.Errorf("%w; CRON_TZ in the file works too", err))
+		whole = append(whole, fmt.Errorf("%w; CRON_TZ in the file works too", err))
 	}
-	for _, entry := range entries {
-		if err := checkDirectory(entry); err != nil {
-			errs = append(errs, err)
+	switch {
+	case slices.ContainsFunc(tabs, func(tab crontab.Crontab) bool { return len(f.missingIDs(tab.Entries)) > 0 }):
+		whole = append(whole, errors.New("without --id, each job needs an id comment, or an edit runs it twice; "+
+			"for a new set-up, add --id NAME; if nodes already run this file, --id would change its ids, so add these comments instead, in this order"))
+	case f.Name != "" && len(jobs) > jobset.MaxNamedJobs:
+		whole = append(whole, fmt.Errorf("it has %d jobs; at most %d are allowed with --id, so split it into several crontabs", len(jobs), jobset.MaxNamedJobs))
+	}
+
+	for i, tab := range tabs {
+		name := content.parts[i].name
+		errs := append(f.missingIDs(tab.Entries), daemon.check(f.pathOf(name)))
+		for _, entry := range tab.Entries {
+			errs = append(errs, checkWorkDir(entry))
 		}
+		ofFiles = append(ofFiles, f.errorsAbout(name, errs...)...)
 	}
-	if f.Name == "" {
-		return append(errs, checkIDs(entries)...)
-	}
-	if len(entries) > jobset.MaxNamedJobs {
-		errs = append(errs, fmt.Errorf("it has %d jobs; at most %d are allowed with --id, so split it into several crontabs", len(entries), jobset.MaxNamedJobs))
+	return append(f.errorsAbout("", whole...), ofFiles...)
+}
+
+// missingIDs returns the comments that keep the derived ids of a crontab without a name. An edit changes such an
+// id, and old and new nodes then both run the line. The last line comes first, so that the numbers stay valid
+// while the user inserts the comments.
+func (f *File) missingIDs(entries []crontab.Entry) (errs []error) {
+	for _, entry := range slices.Backward(entries) {
+		if f.Name == "" && !entry.NamedID {
+			errs = append(errs, fmt.Errorf("above line %d, write: # id: %s", entry.Line, entry.ID))
+		}
 	}
 	return errs
 }
 
-// checkIDs refuses derived ids in a crontab without a name. An edit changes such an id, and old and new nodes
-// then both run the line. The remedy for each line is the comment that keeps its id. The last line comes first,
-// so that the numbers stay valid while the user inserts the comments.
-func checkIDs(entries []crontab.Entry) (errs []error) {
-	for _, entry := range slices.Backward(entries) {
-		if !entry.NamedID {
-			errs = append(errs, fmt.Errorf("above line %d, write: # id: %s", entry.Line, entry.ID))
+// errorsAbout begins each error with the path of a part, or of the crontab if name is empty. It drops nil errors.
+func (f *File) errorsAbout(name string, errs ...error) (named []error) {
+	for _, err := range errs {
+		if err != nil {
+			named = append(named, smallfile.Error{Err: fmt.Errorf("%s: %w", f.pathOf(name), err)})
 		}
 	}
-	if len(errs) == 0 {
-		return nil
-	}
-	return slices.Insert(errs, 0, errors.New("without --id, each job needs an id comment, or an edit runs it twice; "+
-		"for a new set-up, add --id NAME; if nodes already run this file, --id would change its ids, so add these comments instead, in this order"))
+	return named
 }
 
-// joinErrors joins errors about the file, and begins each with its name.
-func (f *File) joinErrors(errs []error) error {
-	named := make([]error, len(errs))
-	for i, err := range errs {
-		named[i] = smallfile.Error{Err: fmt.Errorf("%s: %w", f.Path, err)}
-	}
-	return errors.Join(named...)
+// Warning says what may not work as the author of a job expects.
+type Warning struct {
+	File string // empty for a job that is not in a crontab
+	Text string
 }
 
-// LogJobs logs the ids that were derived, and what may not work as the author of the jobs expects.
-func (f *File) LogJobs(log *slog.Logger, jobs []Job, warnings []string) {
+// LogJobs logs the warnings, and the ids that were derived.
+func (f *File) LogJobs(log *slog.Logger, jobs []Job, warnings []Warning) {
 	for _, warning := range warnings {
-		log.Warn("check the crontab", "file", f.Path, "warning", warning)
+		log.Warn("check the crontab", "file", warning.File, "warning", warning.Text)
 	}
 
 	for _, job := range jobs {
 		if !job.NamedID {
-			log.Info("the crontab has a job", "id", jobset.JobID(f.Name, job.ID), "file", f.Path, "line", job.Source.Line)
+			log.Info("the crontab has a job", "id", jobset.JobID(f.Name, job.ID), "file", f.pathOf(job.Source.File), "line", job.Source.Line)
 		}
 	}
 }
@@ -191,12 +181,28 @@ func lineOf(message string) (line int) {
 	return line
 }
 
-// jobBuilder turns the entries of one crontab into jobs for this host.
+// jobBuilder turns the entries of one file into jobs for this host.
 type jobBuilder struct {
 	file *File
+	name string // of the part
 
 	errs     []error
 	warnings []string
+}
+
+// buildAll returns the jobs of the valid entries, and sorts the errors and warnings by line.
+func (b *jobBuilder) buildAll(entries []crontab.Entry) (jobs []Job) {
+	for _, entry := range entries {
+		job, err := b.build(entry)
+		if err != nil {
+			b.errs = append(b.errs, fmt.Errorf("line %d: %w", entry.Line, err))
+			continue
+		}
+		jobs = append(jobs, job)
+	}
+	slices.SortStableFunc(b.errs, func(a, b error) int { return lineOf(a.Error()) - lineOf(b.Error()) })
+	slices.SortStableFunc(b.warnings, func(a, b string) int { return lineOf(a) - lineOf(b) })
+	return jobs
 }
 
 func (b *jobBuilder) warn(entry crontab.Entry, warning string) {
@@ -215,7 +221,7 @@ func (b *jobBuilder) build(entry crontab.Entry) (Job, error) {
 	}
 
 	job.ID, job.NamedID, job.Schedule = entry.ID, entry.NamedID, entry.Schedule
-	job.Source.Line = entry.Line
+	job.Source.File, job.Source.Line = safeerr.Line(b.name, cronline.MaxCommandLen), entry.Line
 	if !job.PrivateOutput {
 		job.Source.Command = safeerr.Line(safeerr.Command(entry.Command), cronline.MaxCommandLen)
 	}

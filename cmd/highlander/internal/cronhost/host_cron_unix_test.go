@@ -3,6 +3,7 @@
 package cronhost
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"testing"
@@ -19,7 +20,7 @@ func TestFileThatARunningCronReadsIsFound(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	reads := func(name string) bool { return pathForCron(root, filepath.Join(root, name)) != "" }
+	reads := func(name string) bool { return findCronDaemon(root).check(filepath.Join(root, name)) != nil }
 
 	want := map[string]bool{
 		"etc/crontab": true, "etc/cron.d/shop": true, "var/spool/cron/crontabs/root": true, "srv/linked": true,
@@ -34,6 +35,9 @@ func TestFileThatARunningCronReadsIsFound(t *testing.T) {
 		}
 		want[link] = true
 	}
+
+	write("etc/cron.d/highlander/shop", "")
+	maps.Copy(want, map[string]bool{"etc/cron.d": true, "var/spool/cron/crontabs": true, "etc/cron.d/highlander": false, "etc": false})
 
 	if reads("etc/cron.d/shop") {
 		t.Error("the file counts in a container without a daemon")

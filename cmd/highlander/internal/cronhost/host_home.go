@@ -13,9 +13,9 @@ import (
 	"highlander/internal/crontab"
 )
 
-// checkDirectory refuses a line that may be written for either directory: cron starts it in the home, and
+// checkWorkDir refuses a line that may be written for either directory: cron starts it in the home, and
 // highlander, like supercronic, in its own. In the wrong one, "find tmp -delete" destroys other files.
-func checkDirectory(entry crontab.Entry) error {
+func checkWorkDir(entry crontab.Entry) error {
 	home := ownHome()
 	if entry.User != "" || entry.Getenv("HOME") != "" || home == "/" { // a container gives / to a user without a home
 		return nil

@@ -47,17 +47,17 @@ func TestRelativePathInTheHomeIsRefused(t *testing.T) {
 		"find /srv -name '*.log' 2>&1 # tmp":  "",
 		`psql -c "vacuum tmp" ""; ls $HOME/*`: "",
 	} {
-		err := checkDirectory(crontab.Entry{Line: 1, Command: command})
+		err := checkWorkDir(crontab.Entry{Line: 1, Command: command})
 		if (err == nil) != (want == "") || err != nil && !strings.HasPrefix(err.Error(), `line 1: "`+want+`" exists in `+home) {
 			t.Errorf("%s: error %v, want the path %q", command, err, want)
 		}
 	}
 
 	const command = "find tmp . -delete"
-	must(t, checkDirectory(crontab.Entry{Command: command, Env: []string{"HOME=" + app}}))
-	must(t, checkDirectory(crontab.Entry{Command: command, User: "root"}))
+	must(t, checkWorkDir(crontab.Entry{Command: command, Env: []string{"HOME=" + app}}))
+	must(t, checkWorkDir(crontab.Entry{Command: command, User: "root"}))
 	for _, home := range []string{"/", app} {
 		t.Setenv("HOME", home)
-		must(t, checkDirectory(crontab.Entry{Command: command}))
+		must(t, checkWorkDir(crontab.Entry{Command: command}))
 	}
 }

@@ -75,12 +75,12 @@ func (j *Job) setUser(entry crontab.Entry) error {
 }
 
 // ScheduleWarnings returns the warnings about a job that is not in a crontab.
-func ScheduleWarnings(job Job) (warnings []string) {
+func ScheduleWarnings(job Job) (warnings []Warning) {
 	if hasEnded(job) {
-		warnings = append(warnings, endedWarning)
+		warnings = append(warnings, Warning{Text: endedWarning})
 	}
 	if daemonclient.OutlivesStop(job.Command.Args) {
-		warnings = append(warnings, daemonclient.JobWarning)
+		warnings = append(warnings, Warning{Text: daemonclient.JobWarning})
 	}
 	return warnings
 }

@@ -17,41 +17,49 @@ import (
 // and on some file systems.
 type fileMount struct {
 	id     string // distinguishes mounts at the same mount point
-	point  string // where the file is mounted
 	source string // the last element of the file's path on the host
 }
 
-// mountOf returns the mount of a file, or the zero value if the file is not a mount point.
-func mountOf(file string) fileMount {
-	if !filepath.IsAbs(file) {
-		dir, _ := os.Getwd() // after an error, no mount matches
-		file = dir + "/" + file
-	}
-	point, _ := filepath.EvalSymlinks(file)         // likewise
-	table, _ := os.ReadFile("/proc/self/mountinfo") // only Linux has it
-	return findMount(string(table), point)
-}
+// mounts are the mounts of a crontab and of the files in its directory, by mount point.
+type mounts map[string]fileMount
 
 var mountEscaper = strings.NewReplacer(" ", `\040`, "\t", `\011`, "\n", `\012`, `\`, `\134`)
 
-// findMount returns the last mount at point that mountinfo lists, because that mount hides any earlier ones.
-func findMount(mountinfo, point string) (m fileMount) {
+// mountsOf returns the current mounts of a crontab.
+func mountsOf(crontab string) mounts {
+	if !filepath.IsAbs(crontab) {
+		dir, _ := os.Getwd() // after an error, no mount matches
+		crontab = dir + "/" + crontab
+	}
+	crontab, _ = filepath.EvalSymlinks(crontab) // likewise
+	crontab = mountEscaper.Replace(crontab)
+	table, _ := os.ReadFile("/proc/self/mountinfo") // only Linux has it
+
 	const idField, sourceField, pointField = 0, 3, 4
-	escaped := mountEscaper.Replace(point)
-	for line := range strings.Lines(mountinfo) {
-		if fields := strings.Split(line, " "); len(fields) > pointField && fields[pointField] == escaped {
-			m = fileMount{id: fields[idField], point: point, source: path.Base(fields[sourceField])}
+	found := mounts{}
+	for line := range strings.Lines(string(table)) {
+		fields := strings.Split(line, " ")
+		if len(fields) <= pointField {
+			continue
+		}
+		point := fields[pointField]
+		if point == crontab || path.Dir(point) == crontab && crontabName.MatchString(path.Base(point)) {
+			found[point] = fileMount{id: fields[idField], source: path.Base(fields[sourceField])} // it hides earlier mounts
 		}
 	}
-	return m
+	return found
 }
 
-// isStale reports whether m is still the mount of file, but its source file on the host has been renamed or
+// isStale reports whether one of m is still a mount of the crontab, but its source on the host has been renamed or
 // deleted since m was read from the mount table.
-func (m fileMount) isStale(file string) bool {
-	if m.point == "" {
+func (m mounts) isStale(crontab string) bool {
+	if len(m) == 0 {
 		return false
 	}
-	now := mountOf(file)
-	return now.id == m.id && now.source != m.source
+	for point, now := range mountsOf(crontab) {
+		if then := m[point]; now.id == then.id && now.source != then.source {
+			return true
+		}
+	}
+	return false
 }

@@ -1,12 +1,12 @@
 package cronhost
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -41,19 +41,19 @@ type Reloader struct {
 
 // snapshot is the result of reading the file once.
 type snapshot struct {
-	data []byte
-	err  error
+	Content
+	err error
 }
 
 func (c snapshot) equal(other snapshot) bool {
-	return bytes.Equal(c.data, other.data) && fmt.Sprint(c.err) == fmt.Sprint(other.err)
+	return c.hasSameFiles(other.Content) && slices.Equal(c.skipped, other.skipped) && fmt.Sprint(c.err) == fmt.Sprint(other.err)
 }
 
-// NewReloader returns a reloader for a file whose content was data when the running jobs were made.
+// NewReloader returns a reloader for a crontab whose running jobs were made of content.
 // It calls report with the result of each check of the file, and then update if it reloads the jobs.
 // It calls reportStale when the mount of the file becomes stale, or is no longer stale.
-func NewReloader(file *File, data []byte, log *slog.Logger, update func([]Job), report func(error), reportStale func(bool)) *Reloader {
-	first := snapshot{data: data}
+func NewReloader(file *File, content Content, log *slog.Logger, update func([]Job), report func(error), reportStale func(bool)) *Reloader {
+	first := snapshot{Content: content}
 	failed := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "highlander_cron_reload_failed",
 		Help: "1 if the crontab file of this process is bad or missing, else 0.",
@@ -86,7 +86,7 @@ func (r *Reloader) Run(ctx context.Context, requests <-chan struct{}) {
 			if unchanged++; !content.equal(last) {
 				last, unchanged = content, 0
 			}
-			if r.hasSettled(content, unchanged) && !content.equal(r.handled) {
+			if !content.equal(r.handled) && r.hasSettled(content, unchanged) {
 				r.handleChange(content)
 			}
 		}
@@ -94,9 +94,7 @@ func (r *Reloader) Run(ctx context.Context, requests <-chan struct{}) {
 }
 
 func (r *Reloader) hasSettled(content snapshot, unchanged int) bool {
-	newline := []byte("\n")
-	lostNewline := bytes.HasSuffix(r.active.data, newline) && !bytes.HasSuffix(content.data, newline)
-	if content.err == nil && (len(content.data) == 0 || lostNewline) {
+	if content.err == nil && content.looksCutOff(r.active.Content) {
 		return unchanged >= cutOffSettledAfter
 	}
 	return unchanged >= settledAfter
@@ -106,17 +104,17 @@ var errNotRegular = errors.New("it is not a regular file, and cannot be read aga
 
 func (r *Reloader) read() snapshot {
 	workdir.Follow(r.file.Path)
-	if info, err := os.Stat(r.file.Path); err == nil && !info.Mode().IsRegular() { // such as a pipe
+	if info, err := os.Stat(r.file.Path); err == nil && !info.Mode().IsRegular() && !info.IsDir() { // such as a pipe
 		return snapshot{err: errNotRegular}
 	}
-	data, err := r.file.read()
-	return snapshot{data: data, err: err}
+	content, err := r.file.read()
+	return snapshot{content, err}
 }
 
 // checkMount warns when the mount of the file becomes stale, and again at each requested reload. A stale mount
 // does not count as a failed reload: the new file may have the same content, and a restart would load it.
 func (r *Reloader) checkMount(requested bool) {
-	stale := r.file.mount.isStale(r.file.Path)
+	stale := r.file.mounts.isStale(r.file.Path)
 	if stale && (requested || !r.stale) {
 		r.log.Warn("the crontab was replaced on the host, but its mount still has the old file; restart the container, and mount the directory instead", "file", r.file.Path)
 	}
@@ -134,7 +132,7 @@ func (r *Reloader) handleChange(content snapshot) {
 		return
 	}
 
-	if _, _, ok := r.check(content); ok && !content.equal(r.active) {
+	if _, _, ok := r.check(content); ok && !content.hasSameFiles(r.active.Content) {
 		r.log.Warn("the crontab has changed, and the old one is still running; send SIGUSR2 to reload it, or name it with --id", "file", r.file.Path)
 	}
 }
@@ -157,11 +155,11 @@ func (r *Reloader) reload(content snapshot) {
 }
 
 // check parses the content, and reports whether it is good.
-func (r *Reloader) check(content snapshot) (jobs []Job, warnings []string, ok bool) {
+func (r *Reloader) check(content snapshot) (jobs []Job, warnings []Warning, ok bool) {
 	r.handled = content
 	err := content.err
 	if err == nil {
-		jobs, warnings, err = r.file.Parse(content.data)
+		jobs, warnings, err = r.file.Parse(content.Content)
 	}
 	r.report(firstError(err))
 	if err != nil {

@@ -17,7 +17,7 @@ func TestSourcesHaveNoSecretsAndFit(t *testing.T) {
 	file := File{Name: "shop", CheckOnly: true, NewJob: func(_ *time.Location, flags []string) (Job, error) {
 		return Job{ZoneGiven: true, PrivateOutput: slices.Contains(flags, "--private-output")}, nil
 	}}
-	jobs, _, err := file.Parse([]byte(text))
+	jobs, _, err := file.Parse(contentOf("", text))
 	if err != nil {
 		t.Fatal(err)
 	}

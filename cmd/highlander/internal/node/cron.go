@@ -36,7 +36,7 @@ type CronConfig struct {
 
 	// Crontab is the file that the jobs come from, or nil. Content is the text that they were made of.
 	Crontab *cronhost.File
-	Content []byte
+	Content cronhost.Content
 
 	MaxRuns   int         // see [jobset.Config]
 	Checks    CheckConfig // without health checks

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -111,10 +110,8 @@ func (l JobList) formatCrontabProblems() string {
 }
 
 func (j Job) row(now time.Time) []string {
-	source, line := j.origin.Source, ""
-	if source.Line > 0 {
-		line = strconv.Itoa(source.Line)
-	}
+	source := j.origin.Source
+	line := source.Position()
 	if j.Status == nil {
 		return []string{j.ID, "", "", "", "", j.Holder, joinNonEmpty(string(j.Problem), j.Error), line, source.Command}
 	}

@@ -130,17 +130,17 @@ func groupAlike[Item any, Key comparable](items []Item, keyOf func(Item) (_ Key,
 // inFileOrder returns rows sorted by id, except that the lines of a crontab are in the order of their
 // file, as on the page.
 func inFileOrder[Row any](rows []Row, identify func(Row) (id string, origin cronline.Origin)) []Row {
-	place := func(row Row) (name string, line int) {
+	place := func(row Row) (name string, source cronline.Source) {
 		id, origin := identify(row)
 		if origin.Source.Line == 0 {
-			return id, 0
+			return id, cronline.Source{}
 		}
-		return origin.Crontab, origin.Source.Line
+		return origin.Crontab, origin.Source
 	}
 	return slices.SortedStableFunc(slices.Values(rows), func(a, b Row) int {
-		nameA, lineA := place(a)
-		nameB, lineB := place(b)
-		return cmp.Or(cmp.Compare(nameA, nameB), cmp.Compare(lineA, lineB))
+		nameA, sourceA := place(a)
+		nameB, sourceB := place(b)
+		return cmp.Or(cmp.Compare(nameA, nameB), sourceA.Compare(sourceB))
 	})
 }
 

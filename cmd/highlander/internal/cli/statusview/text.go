@@ -112,7 +112,7 @@ func (v View) failureLines() string {
 func failureLine(ids []ID) string {
 	var names []string
 	for _, id := range ids[:min(len(ids), maxAlike)] {
-		names = append(names, problems.WithLine(id.ID, id.Line))
+		names = append(names, problems.WithLine(id.ID, id.Source))
 	}
 	subject := strings.Join(names, ", ")
 	if len(ids) > maxAlike {

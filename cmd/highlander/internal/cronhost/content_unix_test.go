@@ -1,0 +1,63 @@
+//go:build unix
+
+package cronhost
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+func crontabAt(path string) *File {
+	return &File{Path: path, Name: "shop", NewJob: func(*time.Location, []string) (Job, error) { return Job{ZoneGiven: true}, nil }}
+}
+
+func TestDirectoryHasTheFilesThatCronWouldRead(t *testing.T) {
+	dir := t.TempDir()
+	read := []string{"A_b-1", "linked", "shop.cron", "shop.v2.crontab"}
+	skipped := []string{"#shop.cron#", "folder", "masked", "pipe", "shop.cron~", "shop.dpkg-old", "shop.txt"}
+	for _, name := range []string{"A_b-1", "shop.cron", "shop.v2.crontab", "#shop.cron#", "folder/a", "shop.cron~", "shop.dpkg-old", "shop.txt", ".hidden.cron", "..data/linked"} {
+		writeFile(t, dir+"/"+name, "@daily true\n")
+	}
+	must(t, errors.Join(os.Symlink("..data/linked", dir+"/linked"), os.Symlink(os.DevNull, dir+"/masked"), syscall.Mkfifo(dir+"/pipe", 0o600)))
+
+	file := crontabAt(dir + "/")
+	content, err := file.Load()
+	must(t, err)
+	jobs, warnings, err := file.Parse(content)
+	must(t, err)
+	if !slices.EqualFunc(jobs, read, func(job Job, name string) bool { return job.Source.Describe() == "line 1 of "+name+": true" }) {
+		t.Errorf("the jobs are %+v, want those of %q", jobs, read)
+	}
+	if !slices.EqualFunc(warnings, skipped, func(w Warning, name string) bool { return w.File == dir+"/"+name }) {
+		t.Errorf("the warnings are %q, want %q", warnings, skipped)
+	}
+}
+
+func TestOneBadFileRefusesTheDirectory(t *testing.T) {
+	for want, spoil := range map[string]func(path string) error{
+		"/b: line 2: minute":   func(path string) error { return os.WriteFile(path, []byte("\n61 * * * * true"), 0o600) },
+		"/b: line 1: ":         func(path string) error { return os.WriteFile(path, []byte("\x00"), 0o600) },
+		"/b has the mode 0666": func(path string) error { return errors.Join(os.WriteFile(path, nil, 0o600), os.Chmod(path, 0o666)) },
+		"/b: no such file":     func(path string) error { return os.Symlink("gone", path) },
+		" is too large":        func(path string) error { return os.WriteFile(path, make([]byte, maxSize), 0o600) },
+	} {
+		dir := t.TempDir()
+		writeFile(t, dir+"/a", "@daily true\n")
+		must(t, spoil(dir+"/b"))
+
+		file := crontabAt(dir)
+		content, err := file.Load()
+		if err == nil {
+			_, _, err = file.Parse(content)
+		}
+		if !strings.Contains(fmt.Sprint(err), dir+want) {
+			t.Errorf("the error is %v, want %q", err, want)
+		}
+	}
+}
