@@ -18,7 +18,7 @@ func TestDirectoryIsOneCrontab(t *testing.T) {
 	write("billing.old", report)
 
 	id := strings.Fields(command(t, "cron", "next", "--zone", "UTC", "--id", "team", "--file", writeFile(t, "alone", report, 0o600)))[1]
-	url := deployEmbedded(t).url("a")
+	url := deployEmbedded(t).url("a") + "&state=" + t.TempDir()
 	p := start(t, "cron", "--id", "team", "--file", dir, "--cluster", url)
 	p.stderr.has("billing.old", "it is not read")
 	p.stderr.has("job output", "id=team/sync", "sync []")
