@@ -219,36 +219,22 @@ func TestGlitchOfTheCheckCostsNoTick(t *testing.T) {
 	})
 }
 
-func TestRebootProgramThatMakesTheCheckFailIsRarelyRestarted(t *testing.T) {
-	for _, test := range []struct {
-		nodes string
-		drain time.Duration // delays the program's start on the next node
-		want  int
-	}{{"a", -1, 1}, {"ab", -1, 3}, {"ab", 70 * time.Second, 3}} {
-		nodes, want := test.nodes, test.want
-		t.Run(fmt.Sprint(nodes, test.drain), func(t *testing.T) {
-			inWorld(t, func(t *testing.T, w *world) {
-				for _, node := range strings.Split(nodes, "") {
-					var h host
-					daemon := scheduled("@reboot", hourly("daemon", 0))
-					daemon.Drain, daemon.Run = test.drain, func(ctx context.Context) error {
-						h.isBroken.Store(true)
-						defer h.isBroken.Store(false)
-						<-ctx.Done()
-						return nil
-					}
-					w.serveSet(node, h.config(), daemon, scheduled("* * * * *", hourly("x", 0)))
-				}
-				w.until("10m")
-				if starts := strings.Count(strings.Join(w.starts, " "), "daemon"); starts != want {
-					t.Errorf("on the nodes %q, the program has started %d times, want %d", nodes, starts, want)
-				}
-				if failed := w.failedChecks(); len(failed) != 1 || strings.Contains(failed[0].Error, "@reboot") != (nodes == "ab") {
-					t.Errorf("the holder has published %v", failed)
-				}
-			})
-		})
-	}
+func TestRebootProgramThatMakesTheCheckFailCostsNoTick(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		for _, node := range []string{"a", "b"} {
+			var h host
+			daemon := scheduled("@reboot", hourly("daemon", 0))
+			daemon.Run = func(ctx context.Context) error {
+				h.isBroken.Store(true)
+				defer h.isBroken.Store(false)
+				<-ctx.Done()
+				return nil
+			}
+			w.serveSet(node, h.config(), daemon, scheduled("*/5 * * * *", hourly("x", 0)))
+		}
+		w.until("19m")
+		w.expectStarts("daemon@00:00/a daemon@00:06/b daemon@00:11/a daemon@00:16/b x@00:05/b x@00:10/a x@00:15/b")
+	})
 }
 
 func TestRebootProgramLeavesABrokenHostEachTime(t *testing.T) {
@@ -262,8 +248,8 @@ func TestRebootProgramLeavesABrokenHostEachTime(t *testing.T) {
 			a.isBroken.Store(broken == &a)
 			b.isBroken.Store(broken == &b)
 		}
-		w.until("3h1m")
-		w.expectStarts("daemon@00:00/a daemon@01:00/b daemon@02:00/a daemon@03:00/b x@00:30/a x@01:00/b x@01:30/b x@02:00/a x@02:30/a x@03:00/b")
+		w.until("3h2m")
+		w.expectStarts("daemon@00:00/a daemon@01:01/b daemon@02:01/a daemon@03:01/b x@00:30/a x@01:00/b x@01:30/b x@02:00/a x@02:30/a x@03:00/b")
 	})
 }
 
@@ -311,7 +297,7 @@ func TestBackgroundProcessHoldsUpNoMove(t *testing.T) {
 		w.serve("b", jobs...)
 		w.until("30m")
 		a.isBroken.Store(true)
-		w.until("1h0m21s") // the late tick waits for the other job, whose lease node "a" still holds
+		w.until("1h0m56s") // the late tick waits for the other job, whose lease node "a" still holds
 		w.expectStarts("server@00:01/a x@01:00/b")
 	})
 }
@@ -434,7 +420,7 @@ func TestRebootProgramLeavesAHostThatBreaksAgainAtOnce(t *testing.T) {
 			a.isBroken.Store(broken == &a)
 			b.isBroken.Store(broken == &b)
 		}
-		w.until("5m7s")
+		w.until("5m42s")
 		w.expectStarts("daemon@00:00/a daemon@00:01/b daemon@00:03/a daemon@00:05/b x@00:01/b x@00:02/b x@00:03/a x@00:04/a x@00:05/b")
 	})
 }
@@ -517,7 +503,7 @@ func TestShortFailureOfAllNodesStopsNoProgram(t *testing.T) {
 	})
 }
 
-func TestHungOverlappingRunCostsOtherLinesNoTick(t *testing.T) {
+func TestHungOverlappingRunCostsNoLineATick(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		var a host
 		hung := scheduled("0,30 1 * * *", hourly("hung", 24*time.Hour))
@@ -530,10 +516,10 @@ func TestHungOverlappingRunCostsOtherLinesNoTick(t *testing.T) {
 		w.until("1h13m")
 		w.expectStarts("hung@01:00/a x@01:10/b x@01:11/b x@01:12/b")
 
-		// The run is not cut, and its own line waits. Package problems reports this state as a hang.
-		w.until("2h31m")
-		if s := w.status("shop/hung"); s.Running == nil || s.Queued || time.Since(s.Next) != 61*time.Minute {
-			t.Errorf("the line's status is %+v, want a run, and a tick that has waited since 01:30", s)
+		w.until("1h31m")
+		w.expectStarts("hung@01:00/a hung@01:30/b x@01:10/b x@01:11/b x@01:12/b")
+		if s := w.status("shop/hung"); s.Counts != (cron.Counts{Interrupted: 1}) || s.Results[0].Duration != 10*time.Minute+40*time.Second+cron.DefaultDrain {
+			t.Errorf("the line's status is %+v, want a run that has drained after the move", s)
 		}
 	})
 }
@@ -549,7 +535,86 @@ func TestSlowCheckDoesNotProlongTheWaitForAnOverlappingRun(t *testing.T) {
 		w.serve("b", long, other)
 		w.until("1h9m59s")
 		a.isBroken.Store(true)
-		w.until("1h10m49s") // a check may have begun just before the end of overlapGrace
+		w.until("1h10m49s") // a check may have begun just before the end of busyGrace
 		w.expectStarts("long@01:00/a x@01:10/b")
+	})
+}
+
+// The two lines may exclude each other with a lock of their host.
+func TestShortFailureDuringARunKeepsTheCrontabOnOneHost(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var a host
+		jobs := []Job{scheduled("0 1 * * *", hourly("backup", time.Hour)), scheduled("10,11 1 * * *", hourly("prune", 0))}
+		w.serveSet("a", a.config(), jobs...)
+		w.serve("b", jobs...)
+		w.until("1h9m59s")
+		a.isBroken.Store(true)
+		w.until("1h10m12s")
+		a.isBroken.Store(false)
+		w.until("1h12m")
+		w.expectStarts("backup@01:00/a prune@01:10/a prune@01:11/a")
+	})
+}
+
+func TestCheckThatFailsWhileAHostIsDeployedRestartsNoProgram(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var a, b host
+		jobs := []Job{scheduled("@reboot", hourly("daemon", 24*time.Hour)), scheduled("1-3 0 * * *", hourly("x", 0))}
+		w.serveSet("a", a.config(), jobs...)
+		w.serveSet("b", b.config(), jobs...)
+		for i, deployed := range []*host{&a, &b} {
+			w.until(fmt.Sprintf("%dm59s", i))
+			deployed.isBroken.Store(true)
+			w.until(fmt.Sprintf("%dm12s", i+1))
+			deployed.isBroken.Store(false)
+		}
+		w.until("4m")
+		w.expectStarts("daemon@00:00/a x@00:01/a x@00:02/a x@00:03/a")
+	})
+}
+
+func TestMoveAwayFromAProgramCostsALineOfEveryMinuteNoTick(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var a host
+		jobs := []Job{scheduled("@reboot", hourly("daemon", 24*time.Hour)), scheduled("1-3 0 * * *", hourly("x", 0))}
+		w.serveSet("a", a.config(), jobs...)
+		w.serve("b", jobs...)
+		w.until("59s")
+		a.isBroken.Store(true)
+		w.until("4m")
+		w.expectStarts("daemon@00:00/a daemon@00:02/b x@00:01/b x@00:02/b x@00:03/b")
+	})
+}
+
+// Package problems reports a hang from the skipped ticks.
+func TestRunThatHangsAfterTheMoveRecordsSkippedTicks(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var a host
+		jobs := []Job{hourly("hangs", 24*time.Hour), scheduled("30 * * * *", hourly("x", 0))}
+		w.serveSet("a", a.config(), jobs...)
+		w.serve("b", jobs...)
+		w.until("1h1m")
+		a.isBroken.Store(true)
+		w.until("4h1m")
+		w.expectStarts("hangs@01:00/a x@00:30/a x@01:30/b x@02:30/b x@03:30/b")
+		if s := w.status("shop/hangs"); s.Running == nil || s.Counts != (cron.Counts{Skipped: 3}) {
+			t.Errorf("the line's status is %+v", s)
+		}
+	})
+}
+
+func TestOverlappingLineGoesOnAfterALongFailure(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var a host
+		job := scheduled("0,10,20,30 1 * * *", hourly("x", time.Hour))
+		job.Overlap = true
+		w.serveSet("a", a.config(), job)
+		w.serve("b", job)
+		w.until("1h9m59s")
+		a.isBroken.Store(true)
+		w.until("1h11m")
+		a.isBroken.Store(false)
+		w.until("1h31m")
+		w.expectStarts("x@01:00/a x@01:10/b x@01:20/b x@01:30/b")
 	})
 }

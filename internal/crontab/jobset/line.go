@@ -124,12 +124,18 @@ func (l *line) shutDownAfterCommands(cause error) {
 	})
 }
 
-// hasProgram reports whether the job has only background processes left or, if isReboot is true,
+// isRunning reports whether the job has a command or a background process or, if isReboot is true,
 // whether it has a run.
-func (l *line) hasProgram(isReboot bool) bool {
+func (l *line) isRunning(isReboot bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return isReboot && l.busy || l.pinned && l.slots.Load() == 0
+	return isReboot && l.busy || l.pinned || l.slots.Load() > 0
+}
+
+func (l *line) overlaps() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.spec.Job.Overlap
 }
 
 // awaitLeave blocks until the job has saved and started the tick that it is handling, if any. The

@@ -3,7 +3,6 @@ package jobset
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -25,14 +24,10 @@ const (
 	// checkGrace is how long the check must keep failing before the crontab moves.
 	checkGrace = 5 * time.Second
 
-	// overlapGrace is how long the crontab stays while a job with Overlap has a run: see hasOverlapRun. It does not
-	// wait for the end of that run, because a run on a lost mount may hang forever. The time counts from the start
-	// of the first failed check, so that the move comes before a line that runs every minute loses its tick.
-	overlapGrace = 40 * time.Second
-
-	// See nameHolder.suspectsPrograms.
-	programStartTime     = 5 * time.Second
-	stopProgramsInterval = 10 * time.Minute
+	// busyGrace replaces checkGrace while anything runs, because a move would stop it or leave it behind. The
+	// crontab does not wait for the end of a run, which may hang forever on a lost mount. The time counts from the
+	// start of the first failed check, so that the move comes before a line that runs every minute loses its tick.
+	busyGrace = 40 * time.Second
 )
 
 // nodeCheck shares the node's eligibility check (--only-if) among the jobs of a named crontab. Each job calls
@@ -46,9 +41,6 @@ type nodeCheck struct {
 	running  chan struct{} // a lock that is held during a check, so that other jobs wait for its result
 	lastPass atomic.Pointer[checkPass]
 	failedAt atomic.Pointer[time.Time] // when the first of the failed checks in a row began; nil after a pass
-
-	programsStartAt time.Time   // the time of the take-over, or of the latest @reboot start; guarded by running
-	hasPassedLater  atomic.Bool // the last successful check began at least programStartTime after programsStartAt
 }
 
 type checkPass struct {
@@ -68,11 +60,6 @@ func (p *checkPass) covers(due time.Time) bool {
 // passesFor reports whether an attempt may start. due is when the attempt became due, or zero for @reboot.
 func (c *nodeCheck) passesFor(due time.Time) bool {
 	defer c.lock()()
-	if due.IsZero() {
-		c.programsStartAt = time.Now()
-		c.hasPassedLater.Store(false)
-	}
-
 	if pass := c.lastPass.Load(); pass != nil && pass.covers(due) {
 		pass.usedAt = time.Now()
 		return true
@@ -108,7 +95,6 @@ func (c *nodeCheck) runLocked() error {
 	}
 	c.failedAt.Store(nil)
 	c.lastPass.Store(newPass(time.Since(began)))
-	c.hasPassedLater.Store(began.Sub(c.programsStartAt) >= programStartTime)
 	return nil
 }
 
@@ -116,7 +102,7 @@ func (c *nodeCheck) runLocked() error {
 // check, and waits for it to end.
 func (h *nameHolder) startChecks(ctx context.Context, check func(context.Context) error) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	h.check = &nodeCheck{ctx: ctx, check: check, failed: h.failed, running: make(chan struct{}, 1), programsStartAt: time.Now()}
+	h.check = &nodeCheck{ctx: ctx, check: check, failed: h.failed, running: make(chan struct{}, 1)}
 	h.check.lastPass.Store(newPass(0)) // the singleton's check has passed at the take-over
 	return func() {
 		cancel()
@@ -128,8 +114,8 @@ func (h *nameHolder) startChecks(ctx context.Context, check func(context.Context
 // recheck repeats the check after a failed attempt or a failed check. It returns the check's error if the crontab
 // should leave this node.
 //
-// The crontab leaves only if a standby is waiting, and the check has been failing for checkGrace. Commands that are
-// running finish on this node: see group.end.
+// The crontab leaves only if a standby is waiting, and the check has been failing for checkGrace, or for
+// busyGrace while anything runs. See group.end for what becomes of the runs.
 func (h *nameHolder) recheck(ctx context.Context) error {
 	err := h.check.repeat()
 	if err == nil {
@@ -144,9 +130,6 @@ func (h *nameHolder) recheck(ctx context.Context) error {
 	if h.failingSince.IsZero() && ctx.Err() == nil { // only the first error is published, because each new text costs a write
 		h.failingSince = time.Now()
 		cause := errors.Unwrap(err)
-		if h.suspectsPrograms() {
-			cause = fmt.Errorf("%w (an @reboot or background program may be the cause, so a move waits up to ten minutes)", cause)
-		}
 		h.log.Warn("eligibility check failed, starting no runs until it passes or the crontab has moved", "error", cause)
 		hooks.NodeOf(h.set.cluster).SetIneligible(h.set.Name, cause)
 	}
@@ -154,47 +137,21 @@ func (h *nameHolder) recheck(ctx context.Context) error {
 	// Repeat the check often at first, so that a long interval does not prolong a short failure.
 	failingFor := time.Since(h.failingSince)
 	pause := min(h.checkInterval, max(time.Second, failingFor/4))
-	if left := overlapGrace - time.Since(*h.check.failedAt.Load()); left > 0 && h.hasOverlapRun() {
+	if left := busyGrace - time.Since(*h.check.failedAt.Load()); left > 0 && h.isAnythingRunning() {
 		h.recheckAt = time.After(min(pause, left))
 		return nil
 	}
 	h.recheckAt = time.After(pause)
-	if failingFor < checkGrace || h.suspectsPrograms() || !h.anotherNodeWaits(ctx) {
+	if failingFor < checkGrace || !h.anotherNodeWaits(ctx) {
 		return nil
-	}
-	if h.hasPrograms() {
-		// The move stops these programs, which is in vain if the check fails everywhere. So wait until the
-		// standbys have repeated their checks.
-		if failingFor < h.checkInterval {
-			return nil
-		}
-		h.set.stoppedProgramsAt = time.Now()
 	}
 	return err
 }
 
-// hasOverlapRun reports whether a job with Overlap has a running command. That command keeps the job's
-// lease after a move, so no node can start the job's ticks until it ends, even if the check passed again.
-func (h *nameHolder) hasOverlapRun() bool {
+// isAnythingRunning reports whether a job has a command, an @reboot program or a background process.
+func (h *nameHolder) isAnythingRunning() bool {
 	return slices.ContainsFunc(h.jobs, func(job Job) bool {
 		l := h.lines[job.ID]
-		return job.Overlap && l != nil && l.slots.Load() > 0
+		return l != nil && l.isRunning(job.schedule.OpenEnded)
 	})
-}
-
-// hasPrograms reports whether an @reboot program or a background process of a run is running. Such programs may
-// never end, so a move stops them instead of waiting for them.
-func (h *nameHolder) hasPrograms() bool {
-	return slices.ContainsFunc(h.jobs, func(job Job) bool {
-		l := h.lines[job.ID]
-		return l != nil && l.hasProgram(job.schedule.OpenEnded)
-	})
-}
-
-// suspectsPrograms reports whether the crontab's own programs (see hasPrograms) may be what makes the check
-// fail. They are suspected if this node has recently stopped them because of a failed check, and the check has
-// not passed since they started again. The crontab then stays on this node, because moving it would only
-// restart the programs on one node after another.
-func (h *nameHolder) suspectsPrograms() bool {
-	return time.Since(h.set.stoppedProgramsAt) < stopProgramsInterval && !h.check.hasPassedLater.Load() && h.hasPrograms()
 }

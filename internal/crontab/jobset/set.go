@@ -57,9 +57,9 @@ type Set struct {
 	fail     context.CancelCauseFunc // ends Serve with the error of a job
 	serving  sync.WaitGroup          // counts the running Serve calls of all jobs
 
-	// Only the goroutine of the nameHolder uses these fields.
-	handedOverAt      time.Time // when the crontab last left this node because of a disk error
-	stoppedProgramsAt time.Time // see nameHolder.suspectsPrograms
+	// handedOverAt is when the crontab last left this node because of a disk error. Only the goroutine of the
+	// nameHolder uses it.
+	handedOverAt time.Time
 
 	updated chan struct{} // signaled when jobs has changed
 	mu      sync.Mutex

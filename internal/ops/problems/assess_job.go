@@ -107,11 +107,12 @@ func hangingRun(job cron.Status, now time.Time) (_ Problem, found bool) {
 }
 
 // runLeftBehind returns the problem of a job whose run has stayed for too long on a host that its crontab has
-// left after a failed eligibility check. A run with Overlap keeps its job's lease there, so the later ticks wait
-// and are not skipped. name is the status of the crontab's own id.
+// left after a failed eligibility check. A run with Overlap is stopped after its drain time, but a process on a
+// lost mount may not die. It keeps its job's lease, so the later ticks wait and are not skipped.
+// name is the status of the crontab's own id.
 func runLeftBehind(id, name highlander.IDStatus, now time.Time) Problem {
 	hasMoved := id.Holder.Node != "" && name.Holder.Since.After(id.Holder.Since)
-	isDraining := false // after any other move, the drain time ends the run
+	isDraining := false // after any other move, a long wait only means a long drain time
 	for _, end := range slices.Backward(name.History) {
 		if end.Node == id.Holder.Node && end.Time.After(id.Holder.Since) { // the first move since the job's lease began
 			isDraining = end.Reason != highlander.ReasonIneligible

@@ -30,7 +30,7 @@ const (
 	failedTickLimit = 3
 	checkValidity   = 10 * time.Second
 	checkGrace      = 5 * time.Second  // until a crontab leaves a host that fails its check
-	overlapGrace    = 40 * time.Second // the same, while a line with Overlap has a run
+	busyGrace       = 40 * time.Second // the same, while anything runs
 	reportWait      = 10 * time.Second // for a report on an open run, on a server or with a quorum
 
 	// the help of "highlander cron trigger"

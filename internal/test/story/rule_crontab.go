@@ -39,7 +39,7 @@ func (c *crontabRule) check() {
 	c.checkRetired()
 }
 
-// checkLineCauses requires that neither placement nor a reload stops a run.
+// checkLineCauses requires that neither placement, a reload nor a short failure of the check stops a run.
 func (c *crontabRule) checkLineCauses(line Line) {
 	// A line that replaces another counts as its edit, so a run gets the drain of either.
 	versions := filter(c.program.Crontab.Lines, func(other Line) bool {
@@ -48,8 +48,9 @@ func (c *crontabRule) checkLineCauses(line Line) {
 	for _, r := range c.runs[line.ID] {
 		hasDrained := func(as Line) bool {
 			stopped := r.Told - as.drain()
+			failsAt := func(t time.Duration) bool { return c.mayBeIneligible(line.Child, r.Process, Span{t, t}) }
 			return r.Process.Stopping <= stopped ||
-				c.mayBeIneligible(line.Child, r.Process, Span{stopped, stopped}) ||
+				as.Overlap && failsAt(stopped-busyGrace) && failsAt(stopped) ||
 				c.wasAsked(Move, crontabName, c.whenAsked(line.Child, r, stopped)) ||
 				c.wasCutOffTooLong(line.Child, r, stopped)
 		}
@@ -92,7 +93,7 @@ func (c *crontabRule) checkLineTicks(line Line) {
 		// Each holder may notice its lost mount only when the tick has its turn.
 		for _, u := range c.Unmounts {
 			if line.NeedsMount && due.To != Never && u.extended(checkGrace).overlaps(due) {
-				due.To = c.turnOf(line, tick, available.deadline(due.To+checkGrace), available)
+				due.To = c.turnOf(line, tick, available.deadline(due.To+c.graceOf(u, due)), available)
 			}
 		}
 		started := slices.ContainsFunc(c.runs[line.ID], func(r *Run) bool { return r.Tick == tick && r.From <= due.To })
@@ -104,9 +105,8 @@ func (c *crontabRule) checkLineTicks(line Line) {
 	}
 }
 
-// heldBackBy returns the span in which a lost mount may hold up a line. The holder then starts no runs, but
-// keeps the crontab for overlapGrace if a line with Overlap has a run. It looks for a standby only when it repeats
-// its check, so it can miss standbys that all exit sooner than that.
+// heldBackBy returns the span in which a lost mount may hold up a line. The holder looks for a standby only when
+// it repeats its check, so it can miss standbys that all exit sooner than that.
 func (c *crontabRule) heldBackBy(line Line, u Unmounted) Span {
 	const interval = highlander.DefaultEligibilityInterval
 	held := Span{u.From, u.From}
@@ -118,14 +118,17 @@ func (c *crontabRule) heldBackBy(line Line, u Unmounted) Span {
 	if len(standbys) > 0 && !slices.ContainsFunc(standbys, func(p *Process) bool { return p.serving().length() >= interval }) {
 		return u.extended(interval)
 	}
+	return held
+}
 
-	for _, other := range filter(c.program.Crontab.Lines, func(l Line) bool { return l.Overlap }) {
-		latest := min(u.To, other.tickAfter(u.From)+overlapGrace) + interval // that tick runs the check
-		for _, r := range filter(c.runs[other.ID], func(r *Run) bool { return r.Process.Host == u.Host && r.overlaps(u.Span) }) {
-			held.To = max(held.To, min(r.To+checkGrace, latest))
+// graceOf returns how long the crontab may stay on a host that has lost its mount, while a tick is due.
+func (c *crontabRule) graceOf(u Unmounted, due Span) time.Duration {
+	for _, line := range c.program.Crontab.Lines {
+		if slices.ContainsFunc(c.runs[line.ID], func(r *Run) bool { return r.Process.Host == u.Host && r.overlaps(due.extended(checkGrace)) }) {
+			return busyGrace
 		}
 	}
-	return held
+	return checkGrace
 }
 
 // mayFindOldSession reports whether an earlier process has ended too soon after an outage to delete the
