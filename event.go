@@ -173,6 +173,9 @@ func (l *life) emit(kind EventKind, err error, attrs ...slog.Attr) {
 		if !kind.repeatsError() && errors.As(err, &panicked) {
 			attrs = append(attrs, slog.String("stack", string(panicked.Stack)))
 		}
+		if line.level == slog.LevelInfo && hooks.IsFollower(l.ctx) {
+			line.level = slog.LevelDebug
+		}
 		l.logStep(line.level, line.text, attrs)
 	}
 	l.observe(event)

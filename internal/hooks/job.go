@@ -25,6 +25,17 @@ func (JobService) Serve(context.Context) error {
 	return errors.New("a job must be the direct child of a singleton")
 }
 
+type followerKey struct{}
+
+// AsFollower returns a context for serving a job whose lease only follows the lease of its crontab. The job's
+// singleton then logs its routine steps at level debug.
+func AsFollower(ctx context.Context) context.Context {
+	return context.WithValue(ctx, followerKey{}, true)
+}
+
+// IsFollower reports whether ctx comes from [AsFollower].
+func IsFollower(ctx context.Context) bool { return ctx.Value(followerKey{}) != nil }
+
 // Control is what a singleton gives a Job beyond the LeaseInfo.
 type Control struct {
 	State Checkpointer // the checkpoint of the id

@@ -54,7 +54,7 @@ func (n nameService) Serve(ctx context.Context, control hooks.Control) error {
 	badDisk := make(diskErrors, 1)
 	options := []highlander.Option{highlander.WithObserver(badDisk.observe)}
 	h := &nameHolder{
-		group:      newGroup(ctx, n.set, nameLease{Pinner: control, lease: lease}, options),
+		group:      newGroup(hooks.AsFollower(ctx), n.set, nameLease{Pinner: control, lease: lease}, options),
 		badDisk:    badDisk,
 		messages:   lease.Messages(),
 		state:      control.State,
