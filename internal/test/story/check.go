@@ -35,6 +35,7 @@ var Rules = []Rule{
 	{suite.Waits, "status says why no process is eligible", func(c *checker) { ineligibleRule{c}.check() }},
 	{suite.Waits, sickRuleName, func(c *checker) { sickRule{c}.check() }},
 	{suite.Waits, "the wait for a triggered run ends with its outcome", func(c *checker) { triggerRule{c}.check() }},
+	{suite.Waits, "OnResult hears each result once", func(c *checker) { resultsRule{c}.check() }},
 }
 
 // Violation is a breach of a rule.

@@ -71,6 +71,19 @@ var plantedFaults = []struct {
 	{"a wait that gives up", 16, "without an outcome", func(j *Journal, _, job []*Run) {
 		plantWait(j, job[0]).Err = errors.New("no holder")
 	}},
+	{"a result that OnResult does not hear", 17, "has not heard", func(j *Journal, _, _ []*Run) {
+		j.Heard = j.Heard[:len(j.Heard)-2]
+	}},
+	{"a result that OnResult hears twice", 17, "again", func(j *Journal, _, _ []*Run) {
+		j.Heard = append(j.Heard, last(j.Heard))
+	}},
+	{"a wrong result for OnResult", 17, "is recorded as failed", func(j *Journal, _, _ []*Run) {
+		j.Heard[0].Outcome = cron.Failed
+	}},
+	{"a pause that does not end", 5, "has not started", func(j *Journal, _, job []*Run) {
+		j.Commands = append(j.Commands, &Command{Span: job[1].Span, Verb: Pause, ID: "job", Until: job[2].From - second})
+		j.Runs = slices.DeleteFunc(j.Runs, func(r *Run) bool { return r == job[2] })
+	}},
 	{"work on a sick host", 15, "on the sick host", func(j *Journal, worker, _ []*Run) {
 		plantSickness(j, last(worker).Process.Host)
 	}},

@@ -126,10 +126,13 @@ func (a Reload) do(w *world) {
 }
 
 // PauseLine pauses a line that all versions have, under the id that it has at that time.
-type PauseLine struct{ ID string }
+type PauseLine struct {
+	ID  string
+	For time.Duration // until a resume if zero
+}
 
 func (a PauseLine) do(w *world) {
-	from := now()
+	from, until := now(), endOfPause(a.For)
 	err := w.operate(func(ctx context.Context, n highlander.Cluster) error {
 		report, err := n.Inspect(ctx)
 		if err != nil {
@@ -138,12 +141,14 @@ func (a PauseLine) do(w *world) {
 		joined := Snapshot{Report: report}.Status(crontabName).Checkpoint
 		for _, id := range report.IDs {
 			if strings.HasPrefix(id.ID, jobset.JobID(crontabName, a.ID)) && !jobset.IsRemoved(joined, id.ID) {
-				return cron.NewClient(n).Pause(ctx, id.ID)
+				return pause(ctx, cron.NewClient(n), id.ID, until)
 			}
 		}
 		return highlander.ErrUnknownID
 	})
-	w.record(func(j *Journal) { j.Commands = append(j.Commands, &Command{Span{from, now()}, Pause, a.ID, "", err}) })
+	w.record(func(j *Journal) {
+		j.Commands = append(j.Commands, &Command{Span{from, now()}, Pause, a.ID, "", until, err})
+	})
 }
 
 // Downtime shuts all replicas down, and starts them again after a time.

@@ -84,6 +84,7 @@ func (d dice) story(c Cluster) Story {
 			d.addLongQueue(s.Program.Crontab)
 		}
 	}
+	d.addTimes(s.Events)
 	return s
 }
 

@@ -45,7 +45,7 @@ func (d dice) addOperation(s *Story) {
 		insertFrom(0, Downtime{For: d.between(20*second, 80*second)})
 	}
 	if line := oneOf(d, s.Program.Crontab.Lines...); line.Only == 0 && d.chance(30) {
-		insertFrom(0, PauseLine{line.ID})
+		insertFrom(0, PauseLine{ID: line.ID})
 	}
 	if d.chance(30) {
 		paused := insertFrom(0, Request{Verb: Pause, ID: crontabName})

@@ -116,6 +116,24 @@ func (p *plot) command() Action {
 	return request
 }
 
+// addTimes gives some pauses an end, and some triggers a past tick.
+func (d dice) addTimes(events []Event) {
+	for i, event := range events {
+		length := oneOf(d, 0, 0, d.between(1*second, 20*second), d.between(20*second, 2*minute))
+		switch a := event.Action.(type) {
+		case PauseLine:
+			a.For = length
+			events[i].Action = a
+		case Request:
+			if a.Verb == Pause {
+				a.For = length
+			}
+			a.PastTick = a.Verb == Trigger && d.chance(50)
+			events[i].Action = a
+		}
+	}
+}
+
 // addResets may have an operator acknowledge the failures of each faulty job.
 func (d dice) addResets(s *Story) {
 	for _, job := range s.Program.Jobs {

@@ -179,28 +179,46 @@ type Request struct {
 	Verb Verb
 	ID   string
 	To   Host // of a move; the next in line if empty
+
+	For      time.Duration // of a pause; until a resume if zero
+	PastTick bool          // a trigger is for a past tick: see [Journal.PastTicks]
 }
 
 func (a Request) do(w *world) {
-	from := now()
+	from, until := now(), endOfPause(a.For)
 	err := w.operate(func(ctx context.Context, n highlander.Cluster) error {
 		switch jobs := cron.NewClient(n); a.Verb {
 		case Move:
 			return n.Move(ctx, a.ID, string(a.To))
 		case Pause:
-			return jobs.Pause(ctx, a.ID)
+			return pause(ctx, jobs, a.ID, until)
 		case Resume:
 			return jobs.Resume(ctx, a.ID)
 		case Reset:
 			return jobs.Reset(ctx, a.ID)
 		case Trigger:
-			return w.triggerAndWait(ctx, n, a.ID)
+			return w.triggerAndWait(ctx, n, a)
 		}
 		return expire(ctx, w.backend.(*memory), a.ID)
 	})
 	w.record(func(j *Journal) {
-		j.Commands = append(j.Commands, &Command{Span{from, now()}, a.Verb, a.ID, a.To, err})
+		j.Commands = append(j.Commands, &Command{Span{from, now()}, a.Verb, a.ID, a.To, until, err})
 	})
+}
+
+// endOfPause returns when a pause of a length ends if it is requested now, or zero if it has no length.
+func endOfPause(length time.Duration) time.Duration {
+	if length == 0 {
+		return 0
+	}
+	return (now() + length).Truncate(time.Millisecond)
+}
+
+func pause(ctx context.Context, jobs *cron.Client, id string, until time.Duration) error {
+	if until == 0 {
+		return jobs.Pause(ctx, id)
+	}
+	return jobs.PauseUntil(ctx, id, epoch.Add(until))
 }
 
 // expire lets the lease of an id run out, and returns when it has ended.

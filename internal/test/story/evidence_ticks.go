@@ -1,6 +1,7 @@
 package story
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -39,6 +40,8 @@ func (e *evidence) mayBePaused(job Job, during Span) bool {
 	for _, command := range e.Commands {
 		switch {
 		case command.ID != job.ID:
+		case command.Verb == Pause && command.pauseEnd() < during.From:
+			paused = paused && (command.Err != nil || command.To >= during.From) // it replaces an earlier pause
 		case command.Verb == Pause && command.From <= during.To:
 			paused = true
 		case command.Verb == Resume && command.To < during.From && command.Err == nil:
@@ -143,18 +146,25 @@ func (e *evidence) mayCountAsAdded(line Line, tick time.Duration) bool {
 	return r.To < tick && slices.ContainsFunc(r.Process.Copies, isEdit) && !slices.ContainsFunc(e.Processes, servesAfterwards)
 }
 
-// pausesOf returns the spans from the return of each pause of an id to the start of the next resume.
+// pauseEnd returns when a pause ends by itself.
+func (c *Command) pauseEnd() time.Duration { return cmp.Or(c.Until, Never) }
+
+// pausesOf returns the spans from the return of each pause of an id to its end, or to the start of the next resume.
 func (e *evidence) pausesOf(id string) []Span {
 	var pauses []Span
 	for _, command := range e.Commands {
-		switch {
-		case command.ID != id:
-		case command.Verb == Pause && command.Err == nil:
-			pauses = append(pauses, Span{command.To, Never})
-		case command.Verb == Resume:
-			for i := range pauses {
-				pauses[i].To = min(pauses[i].To, command.From)
-			}
+		if command.ID != id || command.Verb != Pause && command.Verb != Resume {
+			continue
+		}
+		end := command.From
+		if command.Verb == Pause {
+			end = command.pauseEnd()
+		}
+		for i := range pauses {
+			pauses[i].To = min(pauses[i].To, end)
+		}
+		if command.Verb == Pause && command.Err == nil {
+			pauses = append(pauses, Span{command.To, end})
 		}
 	}
 	return pauses

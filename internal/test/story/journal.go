@@ -52,6 +52,20 @@ type Journal struct {
 	Snapshots   []Snapshot // before each event, and at the end
 	Sides       []Side
 	Sickness    *Sickness // nil unless the story has a [Sicken]
+	Heard       []*Heard
+
+	// PastTicks has the times at which operators have triggered past ticks. The first of those ticks is an
+	// hour before the story, the second two hours, and so on.
+	PastTicks []time.Duration
+}
+
+// tickOf returns a tick as a time of the story. For a past tick, that is when an operator has asked for it,
+// so that the rules treat its run like any triggered run.
+func (j *Journal) tickOf(tick time.Time) time.Duration {
+	if hours := int(epoch.Sub(tick) / time.Hour); 0 < hours && hours <= len(j.PastTicks) {
+		return j.PastTicks[hours-1]
+	}
+	return tick.Sub(epoch)
 }
 
 // RunsOf returns the runs of an id.
@@ -90,7 +104,8 @@ type Run struct {
 	Process    *Process
 	Token      uint64
 	LeaseSince time.Duration
-	Tick       time.Duration // of a job
+	Tick       time.Duration // of a job: see [Journal.tickOf]
+	PastTick   time.Duration // the tick that an operator has asked for, or zero
 
 	CrontabVersion Version // of a line
 	Daemon         Daemon  // of a job
@@ -207,7 +222,8 @@ type Command struct {
 	Span
 	Verb   Verb
 	ID     string
-	Target Host // Request.To
+	Target Host          // Request.To
+	Until  time.Duration // the end of a pause, or zero
 	Err    error
 }
 
@@ -218,6 +234,15 @@ type Wait struct {
 	Asked  Span // the call that triggered the run; the wait begins when it returns
 	Result cron.Result
 	Err    error
+
+	IsForPastTick bool
+}
+
+// Heard is one call of a job's OnResult.
+type Heard struct {
+	cron.Result
+	ID string
+	At time.Duration
 }
 
 // Snapshot is one result of Inspect.

@@ -108,6 +108,9 @@ func (j *Journal) lines() []line {
 	}
 	for _, c := range j.Commands {
 		add(c.To, c.ID, "%s returns %v", c.Verb, c.Err)
+		if c.Until != 0 {
+			add(c.Until, c.ID, "the pause of %s is due to end", clock(c.From))
+		}
 	}
 	for _, w := range j.Waits {
 		add(w.To, w.ID, "the wait ends: %s, %v", runwait.Describe(w.ID, w.Result), w.Err)

@@ -45,7 +45,7 @@ func isOfFault(m *Message) bool { return strings.Contains(m.Text, errFault.Error
 func (c messagesRule) wasCorrected(calls []*Message) bool {
 	return slices.ContainsFunc(calls, func(m *Message) bool {
 		return slices.ContainsFunc(c.runs[m.ID], func(r *Run) bool {
-			return r.isFailure() && r.Tick == m.Failure.Tick.Sub(epoch) && c.outageOf(r.Process, Span{r.To, r.To + noticeTime}) != nil
+			return r.isFailure() && r.Tick == c.tickOf(m.Failure.Tick) && c.outageOf(r.Process, Span{r.To, r.To + noticeTime}) != nil
 		})
 	})
 }
@@ -64,7 +64,7 @@ func (c messagesRule) wasGatheredWithInterruption(id string, calls []*Message) b
 // mayEndAHang reports whether m may be about the end of a run that hung. Either --notify was told of a hang
 // after the run's tick, or the run hung while an earlier call about a hang was still open.
 func (c messagesRule) mayEndAHang(m *Message, calls []*Message) bool {
-	tick := m.Failure.Tick.Sub(epoch)
+	tick := c.tickOf(m.Failure.Tick)
 	hasHung := slices.ContainsFunc(c.program.Jobs, func(job Job) bool { return job.ID == m.ID && m.At-tick >= hangsAfterTicks*job.Every })
 	calls = filter(calls, func(call *Message) bool { return !call.isOfOutage() })
 	return slices.ContainsFunc(calls, func(call *Message) bool {

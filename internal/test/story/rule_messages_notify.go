@@ -157,7 +157,7 @@ func (c messagesRule) mayLackReporter(m *Message) bool {
 		left, ok := c.sessionLeftBy(p, 0)
 		hasRecovered := func(r *Run) bool {
 			if m.Kind == problems.RunFailed {
-				return r.Ending == Returned && r.Tick > m.Failure.Tick.Sub(epoch) && left.contains(r.To)
+				return r.Ending == Returned && r.Tick > c.tickOf(m.Failure.Tick) && left.contains(r.To)
 			}
 			return m.Kind == problems.CrashLoop && r.From >= m.At && r.covers(Span{left.To - minRecoveryTime, left.To})
 		}

@@ -27,9 +27,28 @@ func (c recordsRule) checkResults(job Job, s Snapshot) {
 		c.checkResult(job, s.At, result, truths)
 	}
 	if status.Running != nil {
-		delete(truths, status.Running.Tick.Sub(epoch))
+		delete(truths, c.tickOf(status.Running.Tick))
 	}
 	c.checkCounts(job, s.At, status, truths)
+	c.checkPausedTicks(job, s.At, status, truths)
+}
+
+// checkPausedTicks requires that the status names the ticks of a pause, and that those did not run.
+func (c recordsRule) checkPausedTicks(job Job, at time.Duration, status cron.Status, truths map[time.Duration]truth) {
+	named := status.PausedTicks
+	if named.Count == 0 && status.Counts.Paused == 0 {
+		return
+	}
+	ticks := Span{named.First.Sub(epoch), named.Last.Sub(epoch)}
+	if named.Count != int64(ticks.length()/job.Every)+1 || named.Count > status.Counts.Paused {
+		c.failf(job.ID, at, "%d ticks fell into pauses, but the status names %+v", status.Counts.Paused, named)
+		return
+	}
+	for tick := ticks.From; tick <= ticks.To; tick += job.Every {
+		if _, started := truths[tick]; started && !c.wasAsked(Trigger, job.ID, Span{tick, tick}) || !c.mayBePaused(job, Span{tick, at}) {
+			c.failf(job.ID, at, "tick %s is named as one of a pause", clock(tick))
+		}
+	}
 }
 
 // truthsAt returns the ticks that had started before t.
@@ -53,7 +72,7 @@ func (c recordsRule) mayBeOverwritten(job Job, r *Run) bool {
 }
 
 func (c recordsRule) checkResult(job Job, at time.Duration, result cron.Result, truths map[time.Duration]truth) {
-	tick := result.Tick.Sub(epoch)
+	tick := c.tickOf(result.Tick)
 	known, started := truths[tick]
 	var right bool
 	switch {

@@ -50,17 +50,7 @@ func (c savesRule) checkJobPauses(job Job) {
 
 // isPaused reports whether a job was certainly paused at t.
 func (c savesRule) isPaused(job Job, t time.Duration) bool {
-	paused := false
-	for _, command := range c.Commands {
-		switch {
-		case command.ID != job.ID:
-		case command.Verb == Pause && command.To+noticeTime < t && command.Err == nil:
-			paused = true
-		case command.Verb == Resume && command.From <= t:
-			paused = false
-		}
-	}
-	return paused
+	return slices.ContainsFunc(c.pausesOf(job.ID), func(pause Span) bool { return pause.From+noticeTime < t && t < pause.To })
 }
 
 // checkLinePauses requires that a line, edited or not, does not start during its own pause or the crontab's.

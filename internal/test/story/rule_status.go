@@ -131,7 +131,7 @@ func (c statusRule) checkLastFailure(child Child, s status) {
 	}
 	// On a healthy host, a run may time out while it waits for its checkpoint in an outage.
 	timedOut := slices.ContainsFunc(c.runs[child.ID], func(r *Run) bool {
-		return r.Cause == cron.ErrTimeout && r.Tick == f.Tick.Sub(epoch)
+		return r.Cause == cron.ErrTimeout && r.Tick == c.tickOf(f.Tick)
 	})
 	switch {
 	case !failedAt(f.Time, f.Node):

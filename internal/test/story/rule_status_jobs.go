@@ -20,9 +20,10 @@ func (c statusRule) checkJobStatus(job Job, s status) {
 	saved, _ := cron.DecodeStatus(s.Checkpoint)
 	mayBeCleared := wasPaused && saved.Paused || c.wasAsked(Reset, job.ID, Span{r.To, s.at})
 	nextTick := job.tickAfter(min(r.To, s.at))
-	unacknowledged := max(nextTick, job.tickAfter(c.lastResetBefore(job.ID, s.at))) // a reset acknowledges missed ticks too
+	unacknowledged := max(nextTick, job.tickAfter(c.lastResetBefore(job.ID, s.at)))  // a reset acknowledges missed ticks too
+	showsLaterTick := r.PastTick != 0 && s.problem.Tick.After(epoch.Add(r.PastTick)) // its success does not clear that tick
 	switch {
-	case hasEnded && r.isFailure() && c.isFinal(job, runs) && (!s.isError() && !mayBeCleared || !s.showsFailureOf(r)):
+	case hasEnded && r.isFailure() && c.isFinal(job, runs) && (!s.isError() && !mayBeCleared || !c.showsFailureOf(s, r)):
 		c.failf(job.ID, s.at, "its last run has failed, but status shows %q and %+v", s.problem.Text(), s.Failure)
 	case s.problem.Kind == problems.RunFailed && saved.Paused:
 		c.failf(job.ID, s.at, "it is paused, but status shows %q", s.problem.Text())
@@ -32,7 +33,7 @@ func (c statusRule) checkJobStatus(job Job, s status) {
 		c.failf(job.ID, s.at, "its run has hung since %s, but status shows %q", clock(r.From), s.problem.Text())
 	case hasEnded && unacknowledged < s.at-overdueAfter-noticeTime && !wasPaused && !s.isError():
 		c.failf(job.ID, s.at, "tick %s has not run, but status shows %q", clock(unacknowledged), s.problem.Text())
-	case hasEnded && r.Ending == Returned && nextTick > s.at && s.Holder.Node != "" && s.isError() && !c.mayBeDeathLoop(job.ID, s.at):
+	case hasEnded && r.Ending == Returned && nextTick > s.at && s.Holder.Node != "" && s.isError() && !showsLaterTick && !c.mayBeDeathLoop(job.ID, s.at):
 		c.failf(job.ID, s.at, "its last run has succeeded, but status shows %q", s.problem.Text())
 	case s.problem.Kind == problems.RunHangs && (hasEnded || job.Timeout > 0 || r.Tick > s.at-(hangsAfterTicks-1)*job.Every):
 		c.failf(job.ID, s.at, "no run hangs, but status shows %q", s.problem.Text())
@@ -63,8 +64,8 @@ func (c statusRule) wasReset(id string, during Span) bool {
 }
 
 // showsFailureOf reports whether the last failure is that of a run.
-func (s status) showsFailureOf(r *Run) bool {
-	return s.Failure != nil && s.Failure.Tick.Sub(epoch) == r.Tick
+func (e *evidence) showsFailureOf(s status, r *Run) bool {
+	return s.Failure != nil && e.tickOf(s.Failure.Tick) == r.Tick
 }
 
 func (s status) showsFailedRuns() bool {

@@ -22,10 +22,13 @@ func (c triggerRule) check() {
 func (c triggerRule) checkWait(job Job, w *Wait) {
 	asked := Span{w.Asked.From.Truncate(time.Millisecond), w.Asked.To} // ticks are saved in milliseconds
 	attempts := filter(c.runs[job.ID], func(r *Run) bool {
-		return asked.contains(r.Tick) && (!job.isScheduled(r.Tick) || r.Tick == w.Result.Tick.Sub(epoch))
+		return asked.contains(r.Tick) && (!job.isScheduled(r.Tick) || r.Tick == c.tickOf(w.Result.Tick))
 	})
 	if len(attempts) > 0 {
 		r := last(attempts)
+		if w.IsForPastTick != (r.PastTick != 0) {
+			c.failf(job.ID, r.From, "run %d does not have the tick that the operator has asked for", r.Number)
+		}
 		inspection := w.Asked.length() // the trigger included one inspection, which can take up to probeTime
 		if by := c.reportedBy(job, r.Process, r.To) + waitLag + inspection; r.Ending == Returned && by < min(w.To, c.Quiet.To) {
 			c.failf(job.ID, by, "the wait goes on, though run %d has succeeded", r.Number)
@@ -38,8 +41,8 @@ func (c triggerRule) checkWait(job Job, w *Wait) {
 		if !c.mayGiveUp(job, w.To) {
 			c.failf(job.ID, w.To, "the wait ends without an outcome: %v", w.Err)
 		}
-	case !asked.contains(w.Result.Tick.Sub(epoch)):
-		c.failf(job.ID, w.To, "the wait ends with another run, of tick %s", clock(w.Result.Tick.Sub(epoch)))
+	case !asked.contains(c.tickOf(w.Result.Tick)):
+		c.failf(job.ID, w.To, "the wait ends with another run, of tick %s", clock(c.tickOf(w.Result.Tick)))
 	case len(attempts) == 0:
 		if outcome := w.Result.Outcome; outcome != cron.Missed && outcome != cron.Interrupted {
 			c.failf(job.ID, w.To, "the wait ends with %q, but the run never started", outcome)

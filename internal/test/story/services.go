@@ -152,6 +152,9 @@ func (p *process) wrapJob(j Job) highlander.Service {
 		RetryDelay: j.RetryDelay,
 		Rerun:      j.Rerun,
 		Logger:     suite.Logger(),
+		OnResult: func(r cron.Result) {
+			p.record(func(journal *Journal) { journal.Heard = append(journal.Heard, &Heard{r, j.ID, now()}) })
+		},
 	}, p.options(j.Child)...)
 }
 

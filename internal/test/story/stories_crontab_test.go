@@ -39,7 +39,7 @@ func TestPausesAndRunsFollowAnEdit(t *testing.T) {
 		}}},
 		Replicas: replicasOn("a", "b"),
 		Events: []Event{
-			{After: 5 * second, Action: PauseLine{"paused"}},
+			{After: 5 * second, Action: PauseLine{ID: "paused"}},
 			{After: 30 * second, Action: Reload{Version: newVersion}},
 			{After: 60 * second, Action: Deploy{Version: oldVersion, Replicas: 2, Surge: true, MinReady: second}},
 			{After: 10 * second, Action: Request{Verb: Pause, ID: crontabName}},
@@ -84,7 +84,7 @@ func TestPauseStaysWithItsLineInANewReleaseFolder(t *testing.T) {
 		}}},
 		Replicas: replicasOn("a", "b"),
 		Events: []Event{
-			{After: 5 * second, Action: PauseLine{"send-invoices"}},
+			{After: 5 * second, Action: PauseLine{ID: "send-invoices"}},
 			{After: 10 * second, Action: Deploy{Version: newVersion, Replicas: 2, Surge: true, MinReady: second}},
 			{After: 70 * second, Action: Reload{Version: oldVersion}},
 		},

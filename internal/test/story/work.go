@@ -26,11 +26,10 @@ func (p *process) beginRun(ctx context.Context, id string) *Run {
 		Told:       Never,
 		TimeLeft:   Never,
 	}
-	if tick := cron.TickOf(ctx); !tick.IsZero() {
-		run.Tick = tick.Sub(epoch)
-	}
-
 	p.record(func(j *Journal) {
+		if tick := cron.TickOf(ctx); !tick.IsZero() {
+			run.Tick, run.PastTick = j.tickOf(tick), min(tick.Sub(epoch), 0)
+		}
 		j.Runs = append(j.Runs, run)
 		run.Number = len(j.Runs)
 	})
