@@ -208,6 +208,7 @@ func (n *cronNode) linesOf(jobs []cronhost.Job) []jobset.Job {
 	lines := make([]jobset.Job, len(jobs))
 	for i, job := range jobs {
 		job.Run = func(ctx context.Context) error { return n.runCommand(ctx, job) }
+		job.DateZone = job.FindDateZone()
 		lines[i] = job.Job
 	}
 	return lines
