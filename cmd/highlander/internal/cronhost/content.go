@@ -11,6 +11,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
+
+	"highlander/cmd/highlander/internal/workdir"
 )
 
 // maxSize keeps a wrong file, such as /dev/zero, from being read for ever. It counts for all files of a directory.
@@ -121,6 +124,21 @@ func (f *File) mayBeFile(entry os.DirEntry) bool {
 	}
 	info, err := os.Stat(f.pathOf(entry.Name()))
 	return err != nil || info.Mode().IsRegular()
+}
+
+// modTimes returns when the crontab's directory and each file of content were last modified.
+func (f *File) modTimes(content Content) []time.Time {
+	if content.isSingleFile() { // it is read anyway
+		return nil
+	}
+	workdir.Follow(f.Path)
+	times := make([]time.Time, len(content.parts)+1)
+	for i, p := range append(slices.Clip(content.parts), part{}) {
+		if info, err := os.Stat(f.pathOf(p.name)); err == nil {
+			times[i] = info.ModTime()
+		}
+	}
+	return times
 }
 
 // pathOf returns the path of a part. filepath.Join would be wrong for a ".." that follows a link.

@@ -5,11 +5,13 @@ package cronhost
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -60,4 +62,47 @@ func TestOneBadFileRefusesTheDirectory(t *testing.T) {
 			t.Errorf("the error is %v, want %q", err, want)
 		}
 	}
+}
+
+func TestLargeDirectoryIsFollowed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir, past := t.TempDir(), time.Unix(1e9, 0)
+		write := func(name, command string) { writeFile(t, dir+"/"+name, "@daily "+command+"\n") }
+		backdate := func(name string) { must(t, os.Chtimes(dir+"/"+name, past, past)) }
+		for i := range 30 {
+			write(fmt.Sprint(i), "true")
+			backdate(fmt.Sprint(i))
+		}
+		backdate("")
+
+		file := crontabAt(dir)
+		content, err := file.Load()
+		must(t, err)
+		updates := make(chan []Job)
+		reloader := NewReloader(file, content, slog.New(slog.DiscardHandler), func(jobs []Job) { updates <- jobs }, func(error) {}, nil)
+		go reloader.Run(t.Context(), nil)
+
+		for _, step := range []struct {
+			name   string
+			change func()
+			jobs   int
+			within time.Duration
+		}{
+			{"an edit in place", func() { write("1", "echo") }, 30, time.Second},
+			{"a new file", func() { write("new", "date") }, 31, time.Second},
+			{"an edit that keeps the file's time", func() { write("2", "echo"); backdate("2") }, 31, 11 * time.Second},
+			{"a removed file", func() { must(t, os.Remove(dir+"/3")) }, 30, 11 * time.Second},
+		} {
+			synctest.Sleep(2 * time.Second)
+			step.change()
+			select {
+			case jobs := <-updates:
+				if len(jobs) != step.jobs {
+					t.Errorf("after %s there are %d jobs, want %d", step.name, len(jobs), step.jobs)
+				}
+			case <-time.After(step.within + time.Millisecond):
+				t.Fatalf("%s was not loaded within %v", step.name, step.within)
+			}
+		}
+	})
 }

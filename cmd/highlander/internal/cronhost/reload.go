@@ -19,6 +19,10 @@ const (
 	// file system, and for a file that is replaced by a rename or through a link.
 	readInterval = 500 * time.Millisecond
 
+	// Reading 100 files that often would add half to the CPU time of an idle node. So a directory is read when
+	// its modification times change, and otherwise once in as many intervals as it has files, up to this many.
+	maxUnread = 20
+
 	// A change counts once it has lasted for this many intervals, as the file may be half written. A
 	// file that looks cut off, as during "generate > FILE", gets more time.
 	settledAfter       = 1
@@ -72,6 +76,8 @@ func (r *Reloader) Run(ctx context.Context, requests <-chan struct{}) {
 	}
 
 	last, unchanged := r.active, 0
+	var times []time.Time // of last, from before it was read
+	unread := 0           // intervals since then
 	for {
 		select {
 		case <-ctx.Done():
@@ -81,6 +87,12 @@ func (r *Reloader) Run(ctx context.Context, requests <-chan struct{}) {
 			r.checkMount(true)
 			r.reload(content)
 		case <-check:
+			unread++
+			now := r.file.modTimes(last.Content)
+			if unread < min(len(last.parts), maxUnread) && slices.EqualFunc(now, times, time.Time.Equal) && last.equal(r.handled) {
+				continue
+			}
+			times, unread = now, 0
 			content := r.read()
 			r.checkMount(false)
 			if unchanged++; !content.equal(last) {
