@@ -251,7 +251,7 @@ func (p *reportPage) testCrontab(t *testing.T) {
 	line := func(id string, number int, command, fields string) highlander.IDStatus {
 		job := takenOver(id, at)
 		job.History = nil
-		job.Checkpoint = fmt.Appendf(nil, `{"cron":1,"schedule":"@daily","zone":"UTC","last":%q,"origin":{"crontab":"shop","source":{"line":%d,"command":%q}}%s}`,
+		job.Checkpoint = fmt.Appendf(nil, `{"cron":1,"schedule":"@daily","zone":"UTC","last":%q,"origin":{"crontab":"shop","source":{"file":"billing","line":%d,"command":%q}}%s}`,
 			at.Format(time.RFC3339), number, command, fields)
 		return job
 	}
@@ -259,9 +259,9 @@ func (p *reportPage) testCrontab(t *testing.T) {
 	resumed := fmt.Sprintf(`,"paused_at":%d,"resumed_at":%d`, at.Add(-2*time.Hour).UnixMilli(), at.Add(-time.Hour).UnixMilli())
 	p.show(line("shop/a", 10, "", resumed), line("shop/b", 9, "./purge", ""), line("shop/c", 12, "./report <img src=x>", failed))
 
-	expectText(t, page, "#ids", `^shop/c last run failed.*line 12: ./report <img src=x>.*code 37shop/b ./purge@daily UTC.*shop/a @daily`)
+	expectText(t, page, "#ids", `^shop/c last run failed.*line 12 of billing: ./report <img src=x>.*code 37shop/b ./purge@daily UTC.*shop/a @daily`)
 	ask(t, page, chromedp.Evaluate[bool](`document.querySelector("#news button")?.click() ?? true`))
-	expectText(t, page, "#news", `shop/c \(line 12\) failed on web-2: the command exited with code 37.*resumed shop/a.*paused shop/a`)
+	expectText(t, page, "#news", `shop/c \(line 12 of billing\) failed on web-2: the command exited with code 37.*resumed shop/a.*paused shop/a`)
 	expectTrue(t, page, "jobs have no timeline, and no text has become markup", `document.querySelector(".timeline, img") === null`)
 
 	asPhone(t, page)
