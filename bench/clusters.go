@@ -198,7 +198,7 @@ func clusters() []cluster {
 	pollFew := measurement{name: "polling", title: "idle traffic per node and 250 ms, 10 ids", figure: idleTraffic(10), ownServer: true}
 	pollMany := measurement{name: "polling", title: "idle traffic per node and 250 ms, 10,000 ids", figure: idleTraffic(10_000), ownServer: true}
 	all := []cluster{
-		{name: "embedded", title: "Embedded", start: noServer, measurements: append(slices.Concat(embedded(), quorumRows(), placement(), embeddedCrowdRows()), hundredCommands())},
+		{name: "embedded", title: "Embedded", start: noServer, measurements: append(slices.Concat(embedded(), quorumRows(), placement(), embeddedCrowdRows(), directoryRows()), hundredCommands())},
 		{name: "postgres", title: "PostgreSQL", start: startPostgres, measurements: slices.Concat(onServer(
 			handOver("hand-over", "hand-over with an advisory lock that others try each 300 ms", polling, 500*ms),
 			handOver("lock", "hand-over with a blocking `pg_advisory_lock`", advisoryLock, 500*ms),
