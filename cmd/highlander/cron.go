@@ -70,7 +70,7 @@ stop signal. A second SIGINT or SIGTERM kills them.
 				cfg.Log.Warn("this node has no lasting state folder: a restart of all nodes forgets the record of the jobs, with pauses and missed ticks",
 					"remedy", "add state=DIR to the gossip:// URL, with a folder on a disk or volume that lasts")
 			}
-			return node.Cron(cmd.Context(), cfg, flags.config(cmd.ErrOrStderr()))
+			return node.Cron(cmd.Context(), cfg, flags.config(cfg.Log, cmd.ErrOrStderr()))
 		})
 	}
 	cmd.AddCommand(newCronNextCommand(), newCronListCommand())
@@ -255,8 +255,11 @@ func (f *cronFlags) logJobs(log *slog.Logger) {
 }
 
 // config returns what the node runs. The jobs of a crontab log their output to stderr.
-func (f *cronFlags) config(stderr io.Writer) node.CronConfig {
+func (f *cronFlags) config(log *slog.Logger, stderr io.Writer) node.CronConfig {
 	cfg := node.CronConfig{ID: f.id, Jobs: f.jobs, Crontab: f.tab, Content: f.content, MaxRuns: f.maxRuns, Checks: f.checks.CheckConfig, Placement: f.placement.options}
+	if f.private {
+		cfg.Checks.PrivateOutput = log
+	}
 	if f.tab != nil {
 		// The log of the node would drop lines when it falls behind.
 		cfg.Output = async.AtOnce(slog.New(f.log.newHandler(stderr, slog.LevelInfo)))

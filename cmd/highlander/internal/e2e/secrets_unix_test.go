@@ -27,6 +27,16 @@ func TestArgumentsAndTheOutputOfAPrivateCheckStayOutOfStatusAndEvents(t *testing
 	}
 }
 
+func TestOutputOfAPrivateCrontabsCheckStaysOutOfStatus(t *testing.T) {
+	t.Parallel()
+	url := clusterURLs(t, 1)[0]
+	p := start(t, "cron", "--id", "job", "--cluster", url, "--private-output", "--only-if", "echo no row for alice; exit 7", "--schedule", "@every 1h", "--", "true")
+	p.stderr.next("check output", "no row for alice")
+	if status := awaitOutput(t, []string{"status", "--cluster", url}, 0, "the check exited with code 7"); strings.Contains(status, "alice") {
+		t.Errorf("the status is:\n%s", status)
+	}
+}
+
 func TestLineThatBashQuotesIsHiddenEverywhere(t *testing.T) {
 	t.Parallel()
 	bash, err := exec.LookPath("bash")
