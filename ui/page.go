@@ -17,6 +17,7 @@ import (
 	"highlander/internal/base/retry"
 	"highlander/internal/base/safeerr"
 	"highlander/internal/connect/hostguard"
+	"highlander/internal/connect/pagetoken"
 	"highlander/internal/ops/problems"
 )
 
@@ -81,7 +82,7 @@ type Page struct {
 
 	mu      sync.Mutex
 	message message
-	encoded []byte // message as JSON, shared by the requests that waited for one look; nil until needed
+	encoded map[pagetoken.Denial][]byte // message as JSON, shared by the requests that waited for one look
 }
 
 // New returns a page that follows a source until Close.
@@ -144,7 +145,7 @@ func (p *Page) look() {
 	defer cancel()
 	p.looks.Add(1)
 	view, err := p.source(ctx)
-	p.encoded = nil
+	p.encoded = map[pagetoken.Denial][]byte{}
 	if err != nil {
 		p.message.fail(err)
 		return
@@ -154,18 +155,22 @@ func (p *Page) look() {
 
 // state answers with a look that began after the request, so that it shows the effect of a button. Requests that
 // wait together share that look.
-func (p *Page) state(w http.ResponseWriter, _ *http.Request) {
-	before := p.looks.Load()
+func (p *Page) state(w http.ResponseWriter, r *http.Request) {
+	denial, before := pagetoken.DenialOf(r), p.looks.Load()
 	p.mu.Lock()
 	if p.looks.Load() == before {
 		p.look()
 	}
-	if p.encoded == nil {
-		p.message.Time = time.Now()
-		p.encoded, _ = json.Marshal(p.message) // structs of texts, numbers and times
+	if p.encoded[denial] == nil {
+		m := p.message
+		if m.Time = time.Now(); denial != pagetoken.None {
+			m = m.public(denial)
+		}
+		p.encoded[denial], _ = json.Marshal(m) // structs of texts, numbers and times
 	}
-	text := p.encoded
+	text := p.encoded[denial]
 	p.mu.Unlock()
+	w.Header().Set("Cache-Control", "no-store") // the answer depends on the token
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = w.Write(text) // a browser that does not get the answer asks again
 }

@@ -25,6 +25,7 @@ import (
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cmd/highlander/internal/node/endpoint"
 	"highlander/internal/base/async"
+	"highlander/internal/connect/pagetoken"
 	"highlander/internal/hooks"
 	"highlander/store"
 )
@@ -73,12 +74,16 @@ func (f *nodeFlags) withNode(cmd *cobra.Command, serve func(node.Config) error) 
 	cluster, err := f.parseCluster(cmd, log)
 	f.refuse(err)
 	f.refuse(checkRepeats(cmd.Flags())...)
+	token, err := pagetoken.FromEnv()
+	if f.http != "" {
+		f.refuse(err)
+	}
 	if err := cli.UsageErrors(f.refusals); err != nil {
 		return err
 	}
 
 	f.alarm.warnOfBrokenCommands(cmd.Context(), log)
-	cfg := node.Config{Log: log, HTTP: f.http, AllowHosts: f.hosts.allowed, Alarm: f.alarm.AlarmConfig}
+	cfg := node.Config{Log: log, HTTP: f.http, AllowHosts: f.hosts.allowed, PageToken: token, Alarm: f.alarm.AlarmConfig}
 
 	if cmd.Flags().Changed("service") {
 		publisher, err := endpoint.New(f.service, log.With("id", f.id))

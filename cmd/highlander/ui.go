@@ -2,15 +2,18 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
+	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/cli/target"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cron"
 	"highlander/internal/base/async"
 	"highlander/internal/connect/httpserver"
+	"highlander/internal/connect/pagetoken"
 	"highlander/ui"
 )
 
@@ -22,10 +25,11 @@ func newUICommand() *cobra.Command {
 where each worker and job runs, and what has happened recently. The same data is
 available as JSON at /api/state. Ui does not join the cluster.
 
-The page has no authentication. The buttons that --allow-move and
---allow-job-control add work for anyone who opens the page by its IP address, as
-localhost, or under a name that --allow-host gives. To require a password, put a
-proxy in front of it. Each press is logged on standard error with its sender.`,
+Output, commands and buttons need the page's token. Ui makes one at each start and
+prints a link with it, which the browser then remembers. HIGHLANDER_PAGE_TOKEN sets a
+fixed token instead, which is not printed. A script or a proxy sends the token in the
+header Highlander-Token. Each press of a button is logged on standard error with its
+sender.`,
 		Example: `  highlander ui --cluster postgres://app@db/app
 
   highlander ui --http 0.0.0.0:7980 --allow-move
@@ -41,6 +45,15 @@ proxy in front of it. Each press is logged on standard error with its sender.`,
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := hosts.check(*addr); err != nil {
 			return err
+		}
+		token, err := pagetoken.FromEnv()
+		if err != nil {
+			return cli.UsageErrorf("%w", err)
+		}
+		var inLink string
+		if token == "" {
+			token = rand.Text()
+			inLink = "#token=" + token
 		}
 		log := new(logFlags).newLogger(cmd.ErrOrStderr())
 		defer async.Flush(log, async.FlushTime)
@@ -64,8 +77,8 @@ proxy in front of it. Each press is logged on standard error with its sender.`,
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "http://%s/\n", ln.Addr())
-			return httpserver.Serve(ctx, ln, page, hosts.allowed)
+			fmt.Fprintf(cmd.OutOrStdout(), "http://%s/%s\n", ln.Addr(), inLink)
+			return httpserver.Serve(ctx, ln, pagetoken.Require(token, page), hosts.allowed)
 		})
 	}
 	return cmd

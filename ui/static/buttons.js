@@ -2,6 +2,7 @@
 
 import { $, make, update, visible } from "./dom.js";
 import { urlOf } from "./state.js";
+import { tokenHeaders } from "./token.js";
 
 const noticeMs = 15_000;
 const opened = new Set();  // keys of what the user has opened
@@ -54,7 +55,7 @@ export function handleClicks(redraw) {
 async function post({ url, values, done }) {
   notify("", "");
   try {
-    const answer = await fetch(urlOf(url), { method: "POST", body: new URLSearchParams(values) });
+    const answer = await fetch(urlOf(url), { method: "POST", headers: tokenHeaders(), body: new URLSearchParams(values) });
     if (answer.ok) notify("", done);
     else notify("bad", (await answer.text()).trim());
   } catch (error) {

@@ -137,6 +137,7 @@ function drawLastFailure(failure) {
 }
 
 function errorOf({ error, exit_code: code }) {
+  if (!error) return code && `exit code ${code}`; // without the page's token
   return !code || error.split(/\D+/).includes(String(code)) ? error : `${error} (exit code ${code})`;
 }
 

@@ -6,6 +6,7 @@ import { clock, shortenNodes } from "./format.js";
 import { drawHosts } from "./hosts.js";
 import { classOf, drawIDs } from "./ids.js";
 import { setState, state, urlOf } from "./state.js";
+import { drawToken, tokenHeaders } from "./token.js";
 
 const shownLines = 6;     // of problems and of news, until the list is opened
 const patienceMs = 3000;  // after which a late answer makes the page stale
@@ -30,7 +31,7 @@ async function ask() {
   }, patienceMs);
 
   try {
-    const answer = await fetch(urlOf("api/state"), { signal: AbortSignal.timeout(timeoutMs) });
+    const answer = await fetch(urlOf("api/state"), { headers: tokenHeaders(), signal: AbortSignal.timeout(timeoutMs) });
     if (!answer.ok) throw new Error(`status ${answer.status}`);
     const text = await answer.text(), message = JSON.parse(text);
     if (!message.ids) throw new Error("another server has answered");
@@ -48,6 +49,7 @@ async function ask() {
 
 function draw() {
   drawHeadline(silence ?? state);
+  drawToken(state.token);
   // A problem of one id is shown with that id.
   update($("problems"), shorten("problems", state.problems.filter((problem) => problem.count !== 1), shownLines, drawProblem));
   drawIDs();

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"highlander"
@@ -91,6 +92,14 @@ type Item struct {
 	Text  string    `json:"text"`
 	Bad   bool      `json:"bad,omitempty"` // the ids were left with no holder or two, runs failed, or ticks did not run
 	Count int       `json:"count"`         // how many ids the line is about
+
+	runError string // of a failed run; Text ends with it
+}
+
+// WithoutError returns the line without the error of a failed run.
+func (i Item) WithoutError() Item {
+	i.Text, i.runError = strings.TrimSuffix(i.Text, ": "+i.runError), ""
+	return i
 }
 
 // item returns the line of text for a change that happened to count ids.
@@ -109,6 +118,9 @@ func (c Change) item(count int) Item {
 	case c.job != 0:
 		item.Text = c.describeJobEvent(subject)
 		item.Bad = slices.Contains([]jobEvent{jobFailed, jobFailedAgain, jobSkipped, jobMissed}, c.job)
+		if c.job == jobFailed || c.job == jobFailedAgain {
+			item.runError = c.Cause
+		}
 	case c.Finished:
 		item.Text = fmt.Sprintf("%s finished on %s", subject, c.From)
 	case c.Twice == HeldTwice:

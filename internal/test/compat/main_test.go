@@ -7,6 +7,7 @@ import (
 	"os"
 	"testing"
 
+	"highlander/internal/connect/pagetoken"
 	"highlander/internal/test/suite"
 )
 
@@ -22,6 +23,7 @@ func TestMain(m *testing.M) {
 	slog.SetDefault(suite.Logger())
 
 	_ = os.Setenv("TZ", "UTC") // or the tests' schedules would need --zone; the name is valid
+	_ = os.Setenv(pagetoken.Env, pageToken)
 
 	var err error
 	if scratch, err = os.MkdirTemp("", "highlander-compat-*"); err != nil {

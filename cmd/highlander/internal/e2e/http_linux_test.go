@@ -77,10 +77,10 @@ func TestIdleConnectionsStarveNeitherTheNodeNorItsProbes(t *testing.T) {
 func TestLargeRequestsAreRefusedInOneLine(t *testing.T) {
 	t.Parallel()
 	page := start(t, "ui", "--allow-move", "--http", "0", "--cluster", "gossip://"+freeAddrs(t, 1)[0])
-	addr := strings.Trim(strings.TrimPrefix(page.stdout.next("http://"), "http:"), "/")
+	addr, token, _ := strings.Cut(strings.TrimPrefix(page.stdout.next("http://"), "http://"), "/#token=")
 
 	// The bodies are never completed, so the answers cannot have waited for them.
-	const post = "POST /api/move HTTP/1.1\r\nHost: localhost\r\nContent-Type: multipart/form-data; boundary=b\r\n"
+	post := "POST /api/move HTTP/1.1\r\nHost: localhost\r\nHighlander-Token: " + token + "\r\nContent-Type: multipart/form-data; boundary=b\r\n"
 	upload := "--b\r\nContent-Disposition: form-data; name=f; filename=f\r\n\r\n" + strings.Repeat("x", 20*httpserver.MaxBodySize)
 	for name, test := range map[string]struct {
 		request string

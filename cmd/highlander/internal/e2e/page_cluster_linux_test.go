@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
-	"net/url"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,7 +16,7 @@ import (
 	"highlander/cmd/highlander/internal/cli/statusview"
 )
 
-// startPage starts highlander ui, and returns the URL of its page.
+// startPage starts highlander ui, and returns the link to its page, with the token.
 func startPage(t *testing.T, cluster string, flags ...string) string {
 	t.Helper()
 	return start(t, append([]string{"ui", "--http", "0", "--cluster", cluster}, flags...)...).stdout.next("http://")
@@ -36,13 +35,12 @@ func TestPageControlsAJob(t *testing.T) {
 	for name, test := range map[string]struct{ page, host, origin string }{
 		"--allow-move":       {page: moves},
 		"the port of a node": {page: "http://" + nodeAddr + "/"},
+		"no token":           {page: strings.Split(controls, "#")[0]},
+		"another token":      {page: controls + "x"},
 		"another origin":     {page: controls, origin: "https://other.example"},
 		"another host name":  {page: controls, host: "other.example"},
 	} {
-		form := url.Values{"id": {"backup"}, "action": {"pause"}}
-		request, err := http.NewRequest(http.MethodPost, test.page+"api/job", strings.NewReader(form.Encode()))
-		must(t, err)
-		request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		request := pressRequest(t, test.page, "backup", "pause")
 		request.Header.Set("Origin", test.origin)
 		request.Host = test.host
 		answer, err := http.DefaultClient.Do(request)

@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -43,7 +42,7 @@ func fillHistories(t *testing.T, pageURL, crontab string) {
 	for range 10 {
 		for _, match := range regexp.MustCompile(`# id: (\w+)`).FindAllStringSubmatch(string(lines), -1) {
 			if id := match[1]; id != "reindex" && id != "payout" {
-				answer, err := http.PostForm(pageURL+"api/job", url.Values{"id": {"shop/" + id}, "action": {"trigger"}})
+				answer, err := http.DefaultClient.Do(pressRequest(t, pageURL, "shop/"+id, "trigger"))
 				must(t, err)
 				must(t, answer.Body.Close())
 			}

@@ -24,7 +24,7 @@ func startProxy(t *testing.T, addr, pageURL, password string) {
 	t.Helper()
 	servers.Need(t, "openssl")
 	nginx, dir := findNginx(t), t.TempDir()
-	local := strings.NewReplacer("/etc/nginx", dir, "443", addr, "http://127.0.0.1:7980/", pageURL)
+	local := strings.NewReplacer("/etc/nginx", dir, "443", addr, "http://127.0.0.1:7980/", pageURL, "your-token", fixedToken)
 	_, _, err := servers.WriteSelfSigned(dir, "127.0.0.1")
 	must(t, err)
 
@@ -49,7 +49,7 @@ func TestPageBehindNginxWithAPassword(t *testing.T) {
 	d := deployOnRedis(t, "")
 	d.startCron("web-1", "--id", "backup", "--schedule", "0 0 29 2 *", "--http", nodeAddr, "--allow-host", "ops.example.com", "--", "true")
 	args := strings.Fields(manual.Block(t, pageGuide, "highlander ui"))[1:]
-	server := start(t, append(args, "--http", "0", "--cluster", d.url("page"))...)
+	server := startWithToken(t, fixedToken, append(args, "--http", "0", "--cluster", d.url("page"))...)
 	startProxy(t, proxyAddr, server.stdout.next("http://"), "secret")
 
 	must(t, chromedp.Do(page, chromedp.Navigate("https://oncall:secret@"+byName(proxyAddr)+"/highlander/")))
@@ -68,5 +68,6 @@ func TestPageBehindNginxWithAPassword(t *testing.T) {
 
 	// The port of a node answers under the name too.
 	must(t, chromedp.Do(page, chromedp.Navigate("http://"+byName(nodeAddr))))
+	expectText(t, page, "#token:not([hidden])", "give this node a HIGHLANDER_PAGE_TOKEN")
 	expectText(t, page, "#verdict.warn", "backup: paused")
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"highlander"
+	"highlander/internal/connect/pagetoken"
 	"highlander/metrics"
 	"highlander/ui"
 )
@@ -19,6 +20,9 @@ import (
 type httpPages struct {
 	// Cluster is the name of the cluster on the page.
 	Cluster string
+
+	// Token is the page's token. If it is empty, the page shows only its public part.
+	Token string
 
 	// Leader answers GET /leader, also while the node is joining. It may be nil.
 	Leader http.Handler
@@ -41,7 +45,7 @@ func (p *httpPages) Set(cluster highlander.Cluster, health http.Handler, own ...
 
 	mux := http.NewServeMux()
 	mux.HandleFunc("/", joining)
-	mux.Handle("GET /", page)
+	mux.Handle("GET /", pagetoken.Require(p.Token, page))
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
 	for _, path := range []string{"/healthz", "/readyz", "/holder"} {
 		mux.Handle("GET "+path, health)

@@ -13,6 +13,7 @@ import (
 	"highlander"
 	"highlander/gossip"
 	"highlander/internal/base/retry"
+	"highlander/internal/connect/pagetoken"
 	"highlander/internal/hooks"
 )
 
@@ -88,15 +89,18 @@ func FrozenAfter(patience time.Duration) time.Duration {
 }
 
 // leaseEnviron returns the environment of a command that runs under a lease, with more variables. It
-// lacks the key of the cluster.
+// lacks the key of the cluster and the page's token.
 func leaseEnviron(lease highlander.LeaseInfo, more ...string) []string {
 	return leaseEnvironFrom(os.Environ(), lease, more...)
 }
 
 // leaseEnvironFrom is [leaseEnviron] for a command that inherits only the given variables. It modifies inherited.
 func leaseEnvironFrom(inherited []string, lease highlander.LeaseInfo, more ...string) []string {
-	isKey := func(variable string) bool { return strings.HasPrefix(variable, gossip.KeyEnv+"=") }
-	env := append(append(slices.DeleteFunc(inherited, isKey), more...),
+	isSecret := func(variable string) bool {
+		name, _, _ := strings.Cut(variable, "=")
+		return name == gossip.KeyEnv || name == pagetoken.Env
+	}
+	env := append(append(slices.DeleteFunc(inherited, isSecret), more...),
 		"HIGHLANDER_ID="+lease.ID,
 		"HIGHLANDER_NODE="+lease.Node,
 		"HIGHLANDER_TOKEN="+strconv.FormatUint(lease.Token(), 10),

@@ -34,6 +34,9 @@ type Config struct {
 	// AllowHosts has the values of --allow-host.
 	AllowHosts []string
 
+	// PageToken lets a request see the output and the commands on the page. It may be empty.
+	PageToken string
+
 	// Leader, if set, answers GET /leader.
 	Leader http.Handler
 
@@ -118,7 +121,7 @@ func (n *Node) servePages(ctx context.Context) error {
 		return err
 	}
 
-	n.pages = &httpPages{Cluster: n.cfg.Cluster.Name(), Leader: n.cfg.Leader}
+	n.pages = &httpPages{Cluster: n.cfg.Cluster.Name(), Token: n.cfg.PageToken, Leader: n.cfg.Leader}
 	n.cfg.Log.Info("serving the page of the cluster", "url", "http://"+ln.Addr().String()+"/")
 	n.Go(func(ctx context.Context) {
 		if err := httpserver.Serve(ctx, ln, n.pages, n.cfg.AllowHosts); err != nil {
