@@ -56,7 +56,9 @@ func JobChanges(id string, job cron.Status, lastFailure *highlander.Failure) []C
 			add(id, endOf(run), Details{job: jobFailed, From: run.Node, Cause: cmp.Or(run.Error, string(run.Outcome))})
 		}
 	}
-	if f := lastFailure; len(changes) == 0 && f != nil && !f.Tick.IsZero() { // the failed run is too old to be in job.Results
+	// Add a failed run that is too old to be in job.Results. The last failure can also be a missed tick.
+	isItsMiss := func(r cron.Result) bool { return r.Outcome == cron.Missed && r.Tick.Equal(lastFailure.Tick) }
+	if f := lastFailure; len(changes) == 0 && f != nil && !f.Tick.IsZero() && !slices.ContainsFunc(job.Results, isItsMiss) {
 		add(id, f.Time, Details{job: jobFailed, From: f.Node, Cause: f.Error})
 	}
 

@@ -52,3 +52,10 @@ func TestNewsTellsOfLostTicksOnceForEachOutcome(t *testing.T) {
 		"-4m0s x skipped ticks: an earlier run was still going",
 		"-6m0s x missed a tick: no run could start in time")
 }
+
+func TestNewsTellsOfAPausedTickAndOnceOfAMissedDay(t *testing.T) {
+	id := job(`"paused_ticks":{"t":@-9,"u":@-9,"c":1},"results":[{"t":@-5,"c":1,"o":"missed"}]`)
+	id.Failure = &highlander.Failure{Time: night, Tick: night.Add(-5 * time.Minute), Error: "missed"}
+	expectLines(t, NewsOf([]highlander.IDStatus{id}), func(item Item) string { return item.Text },
+		"x missed a tick: no run could start in time", "x did not run: its tick fell into a pause")
+}

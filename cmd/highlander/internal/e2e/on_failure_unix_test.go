@@ -46,7 +46,7 @@ func TestOnFailureRunsOnceInTheClusterForEachFailedRun(t *testing.T) {
 			p.exits(0)
 		}
 
-		ticks := regexp.MustCompile(`\S+Z`).FindAllString(messages.all(), -1)
+		ticks := regexp.MustCompile(`--tick \S+Z`).FindAllString(messages.all(), -1)
 		slices.Sort(ticks)
 		if want := int(job.Counts.Failed); len(ticks) != want || len(slices.Compact(ticks)) != want {
 			t.Errorf("%d runs have failed, and the messages are:\n%s", want, messages.all())

@@ -75,7 +75,7 @@ func problemLines(all []problems.Problem) string {
 			text.WriteString(quoteOutput(p.Output))
 		}
 		if advice := problems.TickAdvice(p.Subject, p.Tick); advice != "" { // not wrapped, so that it can be pasted
-			text.WriteString(indent + indent + cli.OneLine(advice) + "\n")
+			text.WriteString("  " + cli.OneLine(advice) + "\n")
 		}
 	}
 	return text.String()
