@@ -47,7 +47,7 @@ cluster needs a quorum and state folders; see "highlander help clusters".
 
 Four defaults differ from cron: outside UTC you name the zone (--zone), a tick is
 skipped while the previous run is going (--overlap), the latest tick runs late after
-downtime (--max-late), and output is logged (--raw-output).
+downtime on the same day (--max-late), and output is logged (--raw-output).
 
 At SIGINT, SIGTERM or SIGHUP, runs have the --drain time to finish, and then get the
 stop signal. A second SIGINT or SIGTERM kills them.
