@@ -12,7 +12,11 @@ func withoutPasswords(r slog.Record) slog.Record {
 	for attr := range r.Attrs {
 		switch value := attr.Value.Any().(type) {
 		case string:
-			attr = slog.String(attr.Key, safeerr.HidePasswords(value))
+			if attr.Key == "error" {
+				attr = slog.String(attr.Key, safeerr.ForStorage(value))
+			} else {
+				attr = slog.String(attr.Key, safeerr.HidePasswords(value))
+			}
 		case error:
 			attr = slog.Any(attr.Key, safeerr.WithoutPasswords(safeerr.Of(value)))
 		}

@@ -10,7 +10,7 @@ import (
 
 func TestLogShowsNoPassword(t *testing.T) {
 	const url = "postgres://app:s3cret@db"
-	attrs := []slog.Attr{slog.String("line", url), slog.Any("error", errors.New(url)), slog.Any("cause", errors.New("GET /feed?key=s3cret")), slog.Int("n", 1)}
+	attrs := []slog.Attr{slog.String("line", url), slog.Any("error", errors.New(url)), slog.Any("cause", errors.New("GET /feed?key=s3cret")), slog.String("error", "GET /?s3cret"), slog.Int("n", 1)}
 	for name, wrap := range map[string]func(*slog.Logger) *slog.Logger{"Logger": Logger, "AtOnce": AtOnce} {
 		var text strings.Builder
 		log := wrap(slog.New(slog.NewTextHandler(&text, nil)))
