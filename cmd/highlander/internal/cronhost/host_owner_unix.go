@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strconv"
 	"syscall"
 
@@ -13,7 +14,7 @@ import (
 )
 
 // checkWriters returns an [ExposedError] if other users can edit an open crontab, or own the link to it.
-// The directories need no check, because whatever another user puts there belongs to that user.
+// Whatever another user puts into a directory belongs to that user, so its owner decides.
 func checkWriters(file *os.File) error {
 	path := file.Name()
 	opened, err := file.Stat() // the path may already lead to another file
@@ -34,7 +35,8 @@ func checkWriters(file *os.File) error {
 }
 
 // exposureOf returns how another user could change a file or link, with the remedy, or "". Root trusts only itself
-// and the caller of sudo. Other users may run the file of a deploy user or group.
+// and the caller of sudo. Other users may run the file of a deploy user or group, unless anybody could have
+// put it there.
 func exposureOf(path string, info fs.FileInfo) string {
 	stat, mode, isRoot := info.Sys().(*syscall.Stat_t), info.Mode(), os.Geteuid() == 0
 	isTrusted := func(id uint32, callerEnv string) bool {
@@ -49,9 +51,17 @@ func exposureOf(path string, info fs.FileInfo) string {
 			chown = "chown -h"
 		}
 		return fmt.Sprintf("%s belongs to uid %d, who could run commands as root; start highlander as that user, mount the file read-only if this is a container, or run: %s root %[1]s", path, stat.Uid, chown)
+	case !isRoot && stat.Uid != 0 && int(stat.Uid) != os.Geteuid() && isInPublicDirectory(path):
+		return fmt.Sprintf("%s belongs to uid %d, and all users can write its directory; move it to a directory that they cannot write", path, stat.Uid)
 	case mode&fs.ModeSymlink != 0: // its mode means nothing
 	case mode&0o002 != 0, mode&0o020 != 0 && !isTrusted(stat.Gid, "SUDO_GID"):
 		return fmt.Sprintf("%s has the mode %04o, so other users could run commands as highlander's user; run: chmod go-w %[1]s", path, mode.Perm())
 	}
 	return ""
+}
+
+func isInPublicDirectory(path string) bool {
+	dir, _ := filepath.Split(path) // cleaning the path would be wrong for a ".." that follows a link
+	info, err := os.Stat(dir + ".")
+	return err == nil && info.Mode()&0o002 != 0
 }

@@ -78,6 +78,23 @@ func startAs(t *testing.T, uid uint32, args ...string) *process {
 	return p
 }
 
+func TestDeployUsersCrontabRunsUnlessAnybodyCouldHavePutItThere(t *testing.T) {
+	t.Parallel()
+	needRootForUsers(t)
+	dir, err := os.MkdirTemp("", "crontab") // other users cannot enter t.TempDir
+	must(t, err)
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	file := filepath.Join(dir, "jobs")
+	must(t, errors.Join(os.WriteFile(file, []byte("@every 1h true\n"), 0o600), os.Chmod(file, 0o664), os.Chown(file, 1000, 1000)))
+
+	for mode, code := range map[os.FileMode]int{0o775: 0, 0o777: 2} {
+		must(t, os.Chmod(dir, mode))
+		for _, path := range []string{file, dir} {
+			startAs(t, 4242, "cron", "next", "--id", "shop", "--file", path).exits(code)
+		}
+	}
+}
+
 // The default cluster has fixed ports, so the test needs a network of its own.
 func TestClusterWithoutAKeyBelongsToOneUser(t *testing.T) {
 	t.Parallel()
