@@ -127,7 +127,7 @@ func (files cronDirectory) round(ctx context.Context, program string, isDirector
 	retry.Sleep(ctx, 4*time.Second)
 	start := cpuTime(node.Process.Pid)
 	next, list := run("version-1", append([]string{"next"}, flags...)...), run("version-1", "list", "--cluster", url)
-	idle := within(time.Minute)
+	idle := 2 * within(30*time.Second) // a row has ten minutes
 	err = errors.Join(err, files.write(path, isDirectory, 2))
 	reload := within(2 * time.Second)
 	run("version-2", "list", "--cluster", url)
