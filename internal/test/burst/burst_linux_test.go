@@ -48,7 +48,7 @@ func testBurst(t *testing.T, urls []string, lines int, command string) {
 	crontab := writeCrontab(t, tick, lines, command+"; echo >>"+ended+" $HIGHLANDER_TICK")
 	var nodes []*node
 	for _, url := range urls {
-		nodes = append(nodes, startNode(t, "cron", "--id", "shop", "--file", crontab, "--cluster", url))
+		nodes = append(nodes, startNode(t, "cron", "--id", "shop", "--zone", "UTC", "--file", crontab, "--cluster", url))
 	}
 	for _, job := range awaitJobs(t, urls[0], lines, "all jobs to be scheduled", func(cron.Status) bool { return true }) {
 		for !job.Since.Before(tick) {

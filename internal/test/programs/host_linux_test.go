@@ -208,7 +208,7 @@ func (h *host) startCron(jobs ...job) *process {
 	}
 	h.write("crontab", crontab.String())
 
-	node := h.start("highlander", "cron", "--id", "test", "--file", "crontab", "--system=false", "--drain", "1h", "--shutdown", "1m", "--log-level", "debug")
+	node := h.start("highlander", "cron", "--id", "test", "--file", "crontab", "--system=false", "--zone", "UTC", "--drain", "1h", "--shutdown", "1m", "--log-level", "debug")
 	for _, j := range jobs {
 		node.awaitLog(`msg="scheduler started"`, "id=test/"+j.id+" ")
 	}

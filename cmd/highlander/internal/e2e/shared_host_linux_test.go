@@ -51,7 +51,7 @@ func TestOnlyAContainersReadOnlyMountExcusesTheOwnerAndMode(t *testing.T) {
 		echo '@daily true' >crontab; chown 4242 crontab; head -c 32 /dev/urandom | base64 >key; chmod 644 key
 		export container=test
 		`
-	const start = `; exec "$0" cron --id shop --file crontab --cluster 'gossip://127.0.0.1:0?key-file=key'`
+	const start = `; exec "$0" cron --id shop --zone UTC --file crontab --cluster 'gossip://127.0.0.1:0?key-file=key'`
 	for script, isRefused := range map[string]bool{
 		"mount -o remount,ro /run/app": false,
 		"true":                         true,
