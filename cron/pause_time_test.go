@@ -64,15 +64,21 @@ func TestTimedPauseEndsByItselfUnlessItIsReplaced(t *testing.T) {
 	})
 }
 
-func TestEndOfAPauseIsVoidAfterAnOldHolderHasAnsweredARequest(t *testing.T) {
-	start := at("2027-01-01T00:00:00Z")
-	m := newTestStateMachine(t, Job{Schedule: "@daily"}, start)
-	m.handleRequest(start, request{action: actionPause, key: "AAAAAAAA", at: milliOf(start.Add(time.Hour))})
-	m.Replies = append([]reply{{Key: "BBBBBBBB"}}, m.Replies...) // as 0.10 answers a pause without an end
+func TestEndOfAPauseIsVoidAfterAnOldHolderHasChangedThePause(t *testing.T) {
+	for name, change := range map[string]func(*state){
+		"a request":              func(s *state) { s.Replies = append([]reply{{Key: "BBBBBBBB"}}, s.Replies...) },
+		"an edit":                func(s *state) { s.Paused = false },
+		"an edit during a pause": func(s *state) { s.ByCrontab = true },
+	} {
+		start := at("2027-01-01T00:00:00Z")
+		m := newTestStateMachine(t, Job{Schedule: "@daily"}, start)
+		m.handleRequest(start, request{action: actionPause, key: "AAAAAAAA", at: milliOf(start.Add(time.Hour))})
+		change(m.state)
 
-	data, err := m.encode()
-	must(t, err)
-	if s, err := DecodeStatus(data); err != nil || !s.Paused || !s.PausedUntil.IsZero() {
-		t.Errorf("the status is %+v, %v", s, err)
+		data, err := m.encode()
+		must(t, err)
+		if s, err := DecodeStatus(data); err != nil || !s.PausedUntil.IsZero() {
+			t.Errorf("after %s, the status is %+v, %v", name, s, err)
+		}
 	}
 }
