@@ -22,8 +22,10 @@ import (
 //	+TRANSACTION  KEY REVISION TAG LAST-REVISION VALUE   only the hint is withheld, and has not changed
 //
 // Release 0.10 takes the two spaces for an empty key, and reads the whole table. That is good enough for its
-// commands, but would keep its nodes from beginning a lease on a busy cluster. So while a session of that
-// release is live, nothing is withheld. The trigger of 0.10 sends no plus sign.
+// commands, but would keep its nodes from beginning a lease on a busy cluster. So while a node of that
+// release has a live session and does not poll, nothing is withheld.
+//
+// The trigger of 0.10 sends no plus sign, which shows a node that it is back.
 const createFunction = `create or replace function $schema.tell() returns trigger language plpgsql as $$
 -- Any role may listen, so output, errors, commands and checkpoints are withheld.
 declare
@@ -35,7 +37,8 @@ begin
 	then
 		if coalesce(current_setting('highlander.has_old_node', true), '') = '' then
 			perform set_config('highlander.has_old_node', exists (select from $schema.records where key > 'node' and key < 'nodf'
-				and value not like '%"reads":true%' and value not like '%"ended":true%' and value like '%"release":%')::text, true);
+				and value not like '%"reads":true%' and value not like '%"delay_ms":%'
+				and value not like '%"ended":true%' and value like '%"release":%')::text, true);
 		end if;
 		if current_setting('highlander.has_old_node') = 'false' then
 			change := concat(' ', new.key, ' ', new.$revision, ' ', current_setting('` + tagSetting + `', true));

@@ -177,6 +177,7 @@ func TestNothingIsWithheldBesideALiveNodeOfTheLastRelease(t *testing.T) {
 		{`{"node":"a","release":"v0.10.0"}`, true},
 		{`{"node":"a","ended":true,"release":"v0.10.0"}`, false},
 		{`{"node":"a","release":"devel","reads":true}`, false},
+		{`{"node":"a","release":"v0.10.0","delay_ms":250}`, false},
 		{`{"node":"","beat":1}`, false},
 	} {
 		session = rewrite(t, s, w, session, test.session)

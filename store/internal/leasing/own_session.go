@@ -85,7 +85,7 @@ func (o *ownSession) nextRenewal(clock clock, w *watch, interval time.Duration) 
 		Interval: interval.Milliseconds(),
 		RideOut:  o.config.RideOut.Milliseconds(),
 		Hint:     o.hint,
-		Reads:    true,
+		Reads:    w.delay == 0,
 	}
 }
 
