@@ -134,6 +134,22 @@ func TestOwnWritesAndRenewalsNeedNoQuery(t *testing.T) {
 	}
 }
 
+// The test's own trigger makes a notification look like a late one of an earlier write on the same connection.
+func TestOwnNotificationWithAnotherTagIsRead(t *testing.T) {
+	t.Parallel()
+	server := sharedServer(t)
+	schema := plainSchema(t, server)
+	adminExecIn(t, server, schema, `create function $schema.earlier() returns trigger language plpgsql as $$
+		begin perform set_config('highlander.write', 'earlier', true); new.value := 'earlier'; return new; end $$;
+		create trigger earlier before insert on $schema.records for each row execute function $schema.earlier()`)
+	s := openStore(t, inSchema(server.URL(), schema))
+	w := storetest.Watch(t, s)
+	must(t, s.Swap(t.Context(), store.Record{Key: "checkpoint/a", Value: "later"}))
+	if got := w.Next().Records; len(got) != 1 || got[0].Value != "earlier" {
+		t.Errorf("the watch reports %+v, want what the table has", got)
+	}
+}
+
 func TestRecordThatChangesBeforeEachReadIsReported(t *testing.T) {
 	t.Parallel()
 	server := sharedServer(t)
