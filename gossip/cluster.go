@@ -27,6 +27,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -74,7 +75,9 @@ type Cluster struct {
 	relayed       closedPorts // the nodes whose last stream has needed a relay: see reach
 	folderWarning sharedText
 	address       addressChoice
-	otherHolders  sync.Map // by id, the name of the other user for whom Acquire waits
+
+	hasMetOtherUser atomic.Bool
+	otherHolders    otherHolders
 
 	updating  sync.Mutex // held by updateMeta
 	closeOnce sync.Once
@@ -111,7 +114,10 @@ func Join(ctx context.Context, cfg Config) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.waitForOthers(ctx); err != nil {
+	if err = c.checkNotShared(ctx); err == nil {
+		err = c.waitForOthers(ctx)
+	}
+	if err != nil {
 		c.Close()
 		return nil, err
 	}
@@ -178,9 +184,9 @@ func open(cfg Config) (opened *Cluster, err error) {
 	c.search, c.admission = newSearch(c), newAdmission(cfg)
 	c.transport = &transport{
 		port: cfg.Port, keys: c.keys, isPrivate: cfg.isPrivate(), log: c.log, introduce: c.introduce, serve: c.serve,
-		patience: cfg.Patience, refuse: c.refuse, acceptError: c.agent.starvation.noteError,
+		patience: cfg.Patience, refuse: c.refuse, noteStranger: c.lookForOtherUsers, acceptError: c.agent.starvation.noteError,
 	}
-	c.transport.hasMetOtherUser.Store(c.transport.isPrivate && len(c.otherUsers()) > 0)
+	c.lookForOtherUsers()
 	if err := c.startMemberlist(); err != nil {
 		c.folder.close()
 		return nil, err
@@ -328,7 +334,7 @@ func (c *Cluster) acquire(ctx context.Context, id string, opts highlander.Acquir
 }
 
 // Lookup implements highlander.Cluster. It asks the coordinator. While this node waits for an id that
-// another user of the host holds, the Holder has only the ID, and that user as its Node.
+// another user of the host holds, the Holder has that user as its Node, and no Token.
 func (c *Cluster) Lookup(ctx context.Context, id string) (highlander.Holder, error) {
 	if err := highlander.ValidateID(id); err != nil {
 		return highlander.Holder{}, fmt.Errorf("look up: %w", err)
@@ -337,8 +343,8 @@ func (c *Cluster) Lookup(ctx context.Context, id string) (highlander.Holder, err
 	if err != nil {
 		return highlander.Holder{}, fmt.Errorf("look up %q: %w", id, err)
 	}
-	if user, isAwaited := c.otherHolders.Load(id); isAwaited {
-		return highlander.Holder{ID: id, Node: user.(string)}, nil
+	if user, _ := c.otherHolders.find(id); user.Node != "" {
+		return user, nil
 	}
 	if len(a.Holders) == 0 {
 		return highlander.Holder{}, fmt.Errorf("look up %q: %w", id, highlander.ErrNotHeld)

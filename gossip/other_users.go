@@ -19,116 +19,182 @@ import (
 )
 
 // Each user of a host has a private cluster, but an id must not run in two of them, as with and without
-// sudo. So a node asks the other users' nodes whether they hold the id, before its claim and again after the
-// grant. Of two nodes that are granted the id together, at least one sees the other, and releases it unused.
+// sudo. So after each grant, a node asks the other users' nodes whether they hold the id, and if so releases it
+// unused. Of two nodes that are granted the id together, at least one sees the other. A brief question before
+// the claim spares the cluster such a lease.
 //
-// A node that has never met another user skips both questions. That is safe: each node looks for other users
-// after it has opened its port, so the later of two finds the earlier, and its first question introduces it.
+// A node that has never met another user asks nothing. That is safe: each node looks for other users
+// after it has opened its port, so the later of two finds the earlier, whom its first question makes look again.
 
-// otherUserPollEvery is the average time between two questions while another user holds an id.
-const otherUserPollEvery = 500 * time.Millisecond
+const (
+	// otherUserPollEvery is the average time between two questions while another user holds an id.
+	otherUserPollEvery = 500 * time.Millisecond
 
-// otherClaim is what the nodes of other users say about an id.
-type otherClaim struct {
-	holder   string // names the user who holds the id; empty if none does
-	isSilent bool   // a node has not answered, and may hold it
+	// takeOverFromUserWithin is longer than a crontab takes to acquire its jobs after its name.
+	takeOverFromUserWithin = time.Minute
+)
+
+// otherHolders has the ids for which this node waits, or has waited, because another user held them.
+type otherHolders struct {
+	mu      sync.Mutex
+	awaited map[string]highlander.Holder // by id
+	seenAt  map[string]time.Time         // by the id up to its first slash, which is the name of a job's crontab
+}
+
+// note records who holds id, and reports whether that is news. An empty holder ends the wait.
+func (o *otherHolders) note(id, holder string) (isNews bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	isNews = o.awaited[id].Node != holder
+	if holder == "" {
+		delete(o.awaited, id)
+		return isNews
+	}
+	if o.awaited == nil {
+		o.awaited, o.seenAt = map[string]highlander.Holder{}, map[string]time.Time{}
+	}
+	name, _, _ := strings.Cut(id, "/")
+	o.seenAt[name] = time.Now()
+	if isNews {
+		o.awaited[id] = highlander.Holder{ID: id, Node: holder, Since: time.Now()}
+	}
+	return isNews
+}
+
+// find returns the user for whom this node waits, if any, and whether another user has just held id or its crontab.
+func (o *otherHolders) find(id string) (_ highlander.Holder, isRecent bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	name, _, _ := strings.Cut(id, "/")
+	return o.awaited[id], time.Since(o.seenAt[name]) < takeOverFromUserWithin
 }
 
 // acquireOnHost calls acquire until it returns a lease of an id that no other user holds.
 func (c *Cluster) acquireOnHost(ctx context.Context, id string, acquire func() (*clusterLease, error)) (highlander.Lease, error) {
-	var waiting reminder
-	defer c.otherHolders.Delete(id)
+	defer c.awaitOtherUser(id, "")
 	for {
-		other := c.askOtherUsers(ctx, id)
-		if other.holder == "" {
-			c.otherHolders.Delete(id)
+		holder := c.otherHolder(ctx, id, otherUserPollEvery)
+		if holder == "" {
+			c.awaitOtherUser(id, "")
 			lease, err := acquire()
 			if err != nil {
 				return nil, err
 			}
-			if other = c.askOtherUsers(ctx, id); other.holder == "" && ctx.Err() == nil {
-				if other.isSilent {
-					c.agent.do(func() { c.running.Go(func() { c.yieldToWakingUser(lease) }) })
-				}
+			if holder = c.otherHolder(ctx, id, c.cfg.Patience); holder == "" && ctx.Err() == nil {
+				// This cluster has no record of the ticks that the other user has run, so a job must not catch up.
+				_, isRecent := c.otherHolders.find(id)
+				lease.wasForgotten = lease.wasForgotten || isRecent
 				return lease, nil
 			}
 			_ = lease.Release(ctx) // it never fails
 		}
 
-		if ctx.Err() == nil {
-			c.otherHolders.Store(id, other.holder)
-			if waiting.due(0) {
-				c.log.Info("another user of this host holds the id; waiting for it", "id", id, "holder", other.holder)
-			}
-		}
+		c.awaitOtherUser(id, holder)
 		if !retry.Sleep(ctx, otherUserPollEvery/2+rand.N(otherUserPollEvery)) { // at random, so that two nodes do not collide again
 			return nil, context.Cause(ctx)
 		}
 	}
 }
 
-// yieldToWakingUser asks a frozen node until it answers, and ends the lease if that node's user holds the id.
-func (c *Cluster) yieldToWakingUser(lease *clusterLease) {
-	for isSilent := true; isSilent && lease.Err() == nil; {
-		other := c.askOtherUsers(c.ctx, lease.id)
-		if isSilent = other.isSilent; other.holder != "" {
-			c.agent.do(func() { lease.finish(highlander.ErrConflict) })
-		}
+// awaitOtherUser shows in the log and in "highlander status" that this node waits for holder, or no longer
+// waits if holder is empty.
+func (c *Cluster) awaitOtherUser(id, holder string) {
+	switch {
+	case !c.otherHolders.note(id, holder):
+	case holder == "":
+		hooks.NodeOf(c).SetIneligible(id, nil)
+	default:
+		c.log.Info("another user of this host holds the id; waiting for it", "id", id, "holder", holder)
+		hooks.NodeOf(c).SetIneligible(id, fmt.Errorf("another user of that host, %s, holds the id in a cluster of their own", holder))
 	}
 }
 
-// askOtherUsers asks all nodes of other users whether they hold id. Each cluster has hidden ids of its own.
-func (c *Cluster) askOtherUsers(ctx context.Context, id string) (other otherClaim) {
-	if !c.transport.hasMetOtherUser.Load() || hooks.IsHidden(id) || c.ctx.Err() != nil {
-		return other
+// yieldsToOtherUser ends the lease if another user has taken its id while this node was frozen.
+func (l *clusterLease) yieldsToOtherUser(ctx context.Context) bool {
+	c := l.agent.c
+	c.lookForOtherUsers()
+	if c.otherHolder(ctx, l.id, c.cfg.Patience) == "" {
+		return false
 	}
-	var mu sync.Mutex
+	c.agent.do(func() { l.finish(highlander.ErrConflict) })
+	return true
+}
+
+// lookForOtherUsers notes whether another user listens at an address of the cluster.
+func (c *Cluster) lookForOtherUsers() {
+	if c.transport.isPrivate && len(c.cfg.otherUsers()) > 0 {
+		c.hasMetOtherUser.Store(true)
+	}
+}
+
+// otherHolder returns a name for the other user who holds id, or "". It gives up a node that has not answered within
+// the given time: see [clusterLease.yieldsToOtherUser]. Each cluster has hidden ids of its own.
+func (c *Cluster) otherHolder(ctx context.Context, id string, within time.Duration) string {
+	if !c.hasMetOtherUser.Load() || hooks.IsHidden(id) || c.ctx.Err() != nil {
+		return ""
+	}
+	others := c.cfg.otherUsers()
+	holders := make(chan string, len(others))
 	var asking sync.WaitGroup
-	for addr, uid := range c.otherUsers() {
+	for addr, uid := range others {
 		asking.Go(func() {
-			isHeld, err := c.isHeldAt(ctx, addr, id)
-			mu.Lock()
-			defer mu.Unlock()
-			if isHeld {
-				other.holder = fmt.Sprintf("uid %d", uid)
+			if c.isHeldAt(ctx, addr, id, within) {
+				holders <- fmt.Sprintf("uid %d", uid)
 			}
-			other.isSilent = other.isSilent || errors.Is(err, context.DeadlineExceeded) // any other error is no node's
 		})
 	}
 	asking.Wait()
-	return other
-}
-
-// otherUsers returns the owners of the addresses at which another user listens, where a node of this cluster could.
-func (c *Cluster) otherUsers() map[string]int {
-	owners := map[string]int{}
-	for _, first := range append(slices.Clip(c.cfg.Join), c.firstOwnAddr()) {
-		for _, addr := range c.cfg.portRange(first) {
-			ip, err := netip.ParseAddrPort(addr)
-			if err != nil { // a name such as localhost
-				ip = netip.AddrPortFrom(c.cfg.Port.Addr().AddrPort().Addr(), uint16(portOf(addr)))
-			}
-			if uid, err := sockowner.OfListener(ip); err == nil && uid != os.Geteuid() {
-				owners[ip.String()] = uid
-			}
-		}
-	}
-	return owners
+	close(holders)
+	return <-holders
 }
 
 // isHeldAt reports whether the cluster of the node at addr holds id. It asks again while that node is busy, or
 // waits for its coordinator.
-func (c *Cluster) isHeldAt(ctx context.Context, addr, id string) (bool, error) {
+func (c *Cluster) isHeldAt(ctx context.Context, addr, id string, within time.Duration) bool {
 	anybody := Config{Label: c.cfg.Label, Insecure: true, Logger: c.log}
 	for {
-		asking, cancel := context.WithTimeout(ctx, 3*c.cfg.peerTimeout) // longer than lookupWithin
+		asking, cancel := context.WithTimeout(ctx, within)
 		a, err := askAt(asking, anybody, []string{addr}, question{ID: id})
 		cancel()
 
 		refusal, isRefused := errors.AsType[*refusedError](err)
 		isBusy := isRefused && !errors.Is(refusal, errKeyDiffers) && !strings.HasPrefix(refusal.reason, labelDiffers)
 		if !isBusy || c.ctx.Err() != nil || !retry.Sleep(ctx, lookupRetryEvery) {
-			return err == nil && len(a.Holders) > 0 && a.Holders[0].Node != c.name, err // a node of release 0.10 may list this one
+			return err == nil && len(a.Holders) > 0
 		}
 	}
+}
+
+// otherUsers returns the addresses of the cluster at which another user of this host listens, with that user.
+// cfg has its defaults.
+func (cfg Config) otherUsers() map[string]int {
+	owners := map[string]int{}
+	for _, first := range append(slices.Clip(cfg.Join), cfg.Bind) {
+		for _, text := range cfg.portRange(first) {
+			addr, err := netip.ParseAddrPort(text)
+			if err != nil { // a name such as localhost
+				addr = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), uint16(portOf(text)))
+			}
+			if uid, err := sockowner.OfListener(addr); err == nil && uid != os.Geteuid() {
+				owners[addr.String()] = uid
+			}
+		}
+	}
+	return owners
+}
+
+// checkNotShared returns an error if this user's nodes are in one cluster with another user's, which
+// Config.Insecure allows. This node would reach only some of its members, and they would keep waiting for it.
+func (c *Cluster) checkNotShared(ctx context.Context) error {
+	if !c.hasMetOtherUser.Load() {
+		return nil
+	}
+	own, _ := askSeeds(ctx, c.cfg, nil, question{ID: "any", Members: true}) // after an error, it has no members
+	others := c.cfg.otherUsers()
+	for _, member := range own.Members {
+		if uid, isOther := others[member.Addr]; isOther {
+			return fmt.Errorf("gossip: this user's nodes share their cluster with uid %d; stop all of this user's nodes first, or add insecure=true to the URL", uid)
+		}
+	}
+	return nil
 }

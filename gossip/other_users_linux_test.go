@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -23,7 +24,7 @@ func giveAway(t *testing.T, socket interface{ File() (*os.File, error) }) {
 }
 
 // joinBesideOtherUser returns a private node, and a node of another user at one of its seeds.
-func joinBesideOtherUser(t *testing.T, otherLabel string, peerTimeout time.Duration) (own, other *Cluster) {
+func joinBesideOtherUser(t *testing.T, otherLabel string) (own, other *Cluster) {
 	t.Helper()
 	join := func(cfg Config) *Cluster {
 		cfg.Expect, cfg.Logger = 1, suite.Logger()
@@ -37,12 +38,12 @@ func joinBesideOtherUser(t *testing.T, otherLabel string, peerTimeout time.Durat
 	t.Cleanup(func() { _ = port.Close() })
 	giveAway(t, port.tcp.(*net.TCPListener))
 	other = join(Config{Port: port, Label: otherLabel, Insecure: true})
-	return join(Config{Bind: "127.0.0.1:0", Join: []string{other.Addr()}, peerTimeout: peerTimeout}), other
+	return join(Config{Bind: "127.0.0.1:0", Join: []string{other.Addr()}}), other
 }
 
 // The other user gets the id between the first question and the grant.
 func TestLeaseThatAnotherUserGotAtTheSameTimeIsNotUsed(t *testing.T) {
-	own, other := joinBesideOtherUser(t, DefaultLabel, 0)
+	own, other := joinBesideOtherUser(t, DefaultLabel)
 	ctx, cancel := context.WithTimeout(t.Context(), suite.Timeout)
 	defer cancel()
 
@@ -66,33 +67,36 @@ func TestLeaseThatAnotherUserGotAtTheSameTimeIsNotUsed(t *testing.T) {
 	if others.Err() == nil {
 		t.Errorf("both users hold the id, with the tokens %d and %d", others.Token(), lease.Token())
 	}
+
+	// This cluster does not know which ticks have run.
+	for id, skipsTicks := range map[string]bool{"job/line": true, "jobs": false} {
+		lease, err := own.Acquire(ctx, id, highlander.AcquireOptions{})
+		suite.Must(t, err)
+		if lease.(hooks.Lease).WasForgotten() != skipsTicks {
+			t.Errorf("%s skips the ticks that have passed: %v", id, !skipsTicks)
+		}
+	}
 }
 
-func TestLeaseEndsWhenAFrozenHolderOfAnotherUserWakes(t *testing.T) {
-	own, other := joinBesideOtherUser(t, DefaultLabel, 100*time.Millisecond)
+func TestFrozenHolderYieldsToTheUserWhoHasTakenOver(t *testing.T) {
+	own, other := joinBesideOtherUser(t, DefaultLabel)
 	ctx, cancel := context.WithTimeout(t.Context(), suite.Timeout)
 	defer cancel()
-	_, err := other.Acquire(ctx, "job", highlander.AcquireOptions{})
+	lease, err := own.acquire(ctx, "job", highlander.AcquireOptions{})
+	suite.Must(t, err)
+	_, err = other.Acquire(ctx, "job", highlander.AcquireOptions{})
 	suite.Must(t, err)
 
-	frozen, wake := context.WithCancel(ctx)
-	defer wake()
-	other.agent.post(func() { <-frozen.Done() })
-	lease, err := own.Acquire(ctx, "job", highlander.AcquireOptions{})
-	suite.Must(t, err)
-	wake()
-	select {
-	case <-lease.Done():
-	case <-ctx.Done():
-	}
-	if !errors.Is(lease.Err(), highlander.ErrConflict) {
-		t.Errorf("the lease has the error %v", lease.Err())
+	own.hasMetOtherUser.Store(false) // the other user has come during the freeze
+	own.agent.stalls.endedAt.Store(lease.confirmedAt.Load() + 1)
+	if lease.Confirm(ctx) || !errors.Is(lease.Err(), highlander.ErrConflict) {
+		t.Errorf("the lease is confirmed, or has the error %v", lease.Err())
 	}
 }
 
 func TestAnotherUserHoldsUpNoOtherLabelAndNoHiddenID(t *testing.T) {
 	for label, id := range map[string]string{"shop": "job", DefaultLabel: hooks.HiddenID("alarm", "job")} {
-		own, other := joinBesideOtherUser(t, label, 0)
+		own, other := joinBesideOtherUser(t, label)
 		ctx, cancel := context.WithTimeout(t.Context(), suite.Timeout)
 		defer cancel()
 		for _, c := range []*Cluster{other, own} {
@@ -103,7 +107,7 @@ func TestAnotherUserHoldsUpNoOtherLabelAndNoHiddenID(t *testing.T) {
 }
 
 func TestNodeDoesNotTalkToAnotherUser(t *testing.T) {
-	own, other := joinBesideOtherUser(t, DefaultLabel, 0)
+	own, other := joinBesideOtherUser(t, DefaultLabel)
 	if _, err := own.greet(suite.Timeout, other.Addr(), greeting{For: forJoining}); !errors.Is(err, errOtherUser) {
 		t.Errorf("the greeting has the error %v", err)
 	}
@@ -119,6 +123,20 @@ func TestNodeDoesNotTalkToAnotherUser(t *testing.T) {
 	}
 	if suite.Must(t, udp.Close()); own.admitsPacket(udp.LocalAddr()) {
 		t.Error("a packet from a closed port is admitted")
+	}
+}
+
+func TestPrivateNodeDoesNotJoinHalfOfASharedCluster(t *testing.T) {
+	_, other := joinBesideOtherUser(t, DefaultLabel)
+	bridge, err := Join(t.Context(), Config{Bind: "127.0.0.1:0", Join: []string{other.Addr()}, Expect: 2, Insecure: true, Logger: suite.Logger()})
+	suite.Must(t, err)
+	defer func() { _ = bridge.Close() }()
+
+	c, err := Join(t.Context(), Config{Bind: "127.0.0.1:0", Join: []string{other.Addr(), bridge.Addr()}, Expect: 1, Logger: suite.Logger()})
+	if err == nil {
+		t.Errorf("the node has joined, and Close returns %v", c.Close())
+	} else if !strings.Contains(err.Error(), "share their cluster with uid 4242") {
+		t.Error(err)
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 // needs a writable home.
 
 // errOtherUser refuses a node of another user.
-var errOtherUser = &refusedError{"the node belongs to another user; use sudo, or give both the same " + KeyEnv}
+var errOtherUser = &refusedError{"the node belongs to another user; run as that user, or give both the same " + KeyEnv}
 
 // wantsPrivacy reports whether nothing but the owners of sockets can keep other users out. A simulated network has no users.
 func (cfg Config) wantsPrivacy() bool {
@@ -29,14 +29,13 @@ func (t *transport) admitClient(s *stream) bool {
 		return true
 	}
 	uid, err := sockowner.OfClient(addrPortOf(s.RemoteAddr()), addrPortOf(s.LocalAddr()))
-	switch {
-	case err != nil: // the client has given up
-		return false
-	case uid == os.Geteuid():
+	if err == nil && uid == os.Geteuid() {
 		return true
 	}
+	if t.noteStranger(); err != nil { // the client has given up
+		return false
+	}
 
-	t.hasMetOtherUser.Store(true)
 	q := s.peer.Question
 	asksIfHeld := q.ID != "" && q == question{ID: q.ID}
 	if s.peer.For == forLookup && (uid == 0 || asksIfHeld) {

@@ -63,7 +63,7 @@ func (l *clusterLease) Confirm(ctx context.Context) bool {
 	}
 	ctx, cancel := l.Bind(ctx)
 	defer cancel()
-	for ctx.Err() == nil {
+	for ctx.Err() == nil && !l.yieldsToOtherUser(ctx) {
 		if l.isListed(ctx) {
 			l.confirmedAt.Store(int64(boottime.Now()))
 			return true

@@ -13,7 +13,6 @@ import (
 	"net/netip"
 	"os"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -119,14 +118,13 @@ type transport struct {
 	introduce func(net.Conn, greeting) greeting // adds the fields that describe this end
 	serve     func(*stream)                     // answers a greeting, and closes the stream in the end
 	serving   sync.WaitGroup
-
-	isPrivate       bool        // see owner.go
-	hasMetOtherUser atomic.Bool // see other_users.go
+	isPrivate bool // see owner.go
 
 	// For incoming streams.
-	patience    time.Duration        // either end of a handshake may be slow
-	refuse      func(*stream, error) // answers a greeting that cannot be understood
-	acceptError func(error)
+	patience     time.Duration        // either end of a handshake may be slow
+	refuse       func(*stream, error) // answers a greeting that cannot be understood
+	acceptError  func(error)
+	noteStranger func() // a client was not this process's user, or has gone before that was known
 
 	handshakes handshakes
 

@@ -127,6 +127,22 @@ func TestClusterWithoutAKeyBelongsToOneUser(t *testing.T) {
 	root.exits(0)
 	standby.stderr.next("command started")
 	awaitOutput(t, []string{"status"}, 0, "shop") // root has no cluster now
+
+	// A third user takes over from a frozen holder, which gives way when it wakes.
+	third := startAs(t, stranger+1, "serve", "--id", "shop", "--cluster", "gossip://", "--", "sleep", "600")
+	third.stderr.next("another user of this host holds the id")
+	if code, _, stderr := execute(t, "status"); code != 1 || !strings.Contains(stderr, "[4242 4243] each have a cluster") {
+		t.Errorf("with two clusters of other users, status exits with %d: %s", code, stderr)
+	}
+	standby.signal(syscall.SIGSTOP)
+	third.stderr.next("command started")
+	standby.signal(syscall.SIGCONT)
+	standby.stderr.next("lease lost")
+	standby.stderr.next("another user of this host holds the id")
+	if standby.stderr.count("command started") != 1 {
+		t.Error("the woken holder has started a second child")
+	}
+	startAs(t, stranger, "status").stdout.next("shop: no holder")
 }
 
 func TestInputOfAJobIsInNoCommandLineOrEnvironment(t *testing.T) {
