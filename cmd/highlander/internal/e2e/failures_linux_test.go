@@ -50,7 +50,7 @@ func TestUnhealthyCommandMovesToAnotherHost(t *testing.T) {
 	t.Parallel()
 	first, second := patientPair(t)
 	sick, events := newMarker(t), filepath.Join(t.TempDir(), "events")
-	holder := startNode(t, first, forever, "--events", events, "--health-interval", "50ms",
+	holder := startNode(t, first, forever, "--events", events, "--health-interval", "50ms", "--private-output=false",
 		"--health-cmd", `seq 20000; echo "$HIGHLANDER_ID is stuck" >&2; ! `+sick.isSet())
 	holder.stdout.next("runs on")
 	standby := startStandby(t, second, forever)
@@ -191,7 +191,7 @@ func TestOnlyIfKeepsAHostOutUntilItsVolumeIsMounted(t *testing.T) {
 	t.Parallel()
 	first, second := patientPair(t)
 	app := filepath.Join(t.TempDir(), "volume", "app") // the program itself is on the volume
-	unmounted := start(t, "run", "--id", "hello", "--cluster", first,
+	unmounted := start(t, "run", "--id", "hello", "--cluster", first, "--private-output=false",
 		"--only-if", `echo "$HIGHLANDER_ID lacks its volume"; test -x `+app, "--only-if-interval", "50ms", "--", app)
 	unmounted.stderr.next("hello lacks its volume")
 
@@ -252,7 +252,7 @@ func TestPasswordsOfACommandAndItsCheckAreShownNowhere(t *testing.T) {
 	jobs := d.startCron("a", "--file", writeFile(t, "crontab", "# id: leak\n@every 1s "+leak+"\n", 0o600))
 	jobs.stderr.has("job output")
 	id := d.awaitID("a", "a failure", func(id highlander.IDStatus) bool { return id.Failure != nil })
-	worker := startNode(t, patientAlone, "sleep 1000 # password=s3cret", "--events", events, "--health-cmd", leak, "--health-interval", "10ms")
+	worker := startNode(t, patientAlone, "sleep 1000 # password=s3cret", "--events", events, "--private-output=false", "--health-cmd", leak, "--health-interval", "10ms")
 	worker.stderr.next("telling the child to stop", "unhealthy")
 	worker.signal(syscall.SIGTERM)
 	worker.await(worker.ended, "the worker to end")
