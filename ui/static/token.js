@@ -43,6 +43,6 @@ takeFromAddress();
 addEventListener("hashchange", takeFromAddress);
 addEventListener("storage", () => useToken());
 $("token-value").addEventListener("change", ({ target }) => {
-  useToken(target.value);
+  useToken(target.value.split("#token=").at(-1)); // it may be the whole link
   target.value = "";
 });
