@@ -518,8 +518,8 @@ func TestHungOverlappingRunCostsNoLineATick(t *testing.T) {
 
 		w.until("1h31m")
 		w.expectStarts("hung@01:00/a hung@01:30/b x@01:10/b x@01:11/b x@01:12/b")
-		if s := w.status("shop/hung"); s.Counts != (cron.Counts{Interrupted: 1}) || s.Results[0].Duration != 10*time.Minute+40*time.Second+cron.DefaultDrain {
-			t.Errorf("the line's status is %+v, want a run that has drained after the move", s)
+		if s := w.status("shop/hung"); s.Counts != (cron.Counts{Interrupted: 1}) || s.Results[0].Duration != 30*time.Minute+cron.DefaultDrain {
+			t.Errorf("the line's status is %+v, want a run that has drained at its next tick", s)
 		}
 	})
 }
@@ -598,6 +598,24 @@ func TestRunThatHangsAfterTheMoveRecordsSkippedTicks(t *testing.T) {
 		w.until("4h1m")
 		w.expectStarts("hangs@01:00/a x@00:30/a x@01:30/b x@02:30/b x@03:30/b")
 		if s := w.status("shop/hangs"); s.Running == nil || s.Counts != (cron.Counts{Skipped: 3}) {
+			t.Errorf("the line's status is %+v", s)
+		}
+	})
+}
+
+func TestOverlappingRunThatHoldsUpNoTickFinishesAfterAMove(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var a host
+		long := scheduled("0,30 1 * * *", hourly("long", 20*time.Minute))
+		long.Overlap = true
+		other := scheduled("10 1 * * *", hourly("x", 0))
+		w.serveSet("a", a.config(), long, other)
+		w.serve("b", long, other)
+		w.until("1h9m59s")
+		a.isBroken.Store(true)
+		w.until("1h31m")
+		w.expectStarts("long@01:00/a long@01:30/b x@01:10/b")
+		if s := w.status("shop/long"); s.Counts != (cron.Counts{Succeeded: 1}) {
 			t.Errorf("the line's status is %+v", s)
 		}
 	})

@@ -123,15 +123,15 @@ func (g *group) closeAllBut(jobs []Job) map[string]*line {
 
 // end stops the schedulers of all jobs with cause, and waits until no job can start another run. It
 // does not wait for the runs, which may still drain. If the cause is a failed eligibility check,
-// running commands are left to finish, however long they take. The runs of a job with Overlap only
-// drain, because no node can start that job's ticks while they keep its lease.
+// running commands are left to finish, however long they take. The runs of a job with Overlap begin
+// to drain at its next tick, because no node can start that tick while they keep the job's lease.
 //
 // If the crontab's lease is lost, end does not wait at all. Waiting is not needed then, because
 // line.Enter refuses every job. It could also take too long, because a job may be blocked in a save
 // for longer than nameShutdownTime.
 func (g *group) end(cause error) {
 	for _, l := range g.lines {
-		if errors.As(cause, new(hooks.IneligibleError)) && l.slots.Load() > 0 && !l.overlaps() {
+		if errors.As(cause, new(hooks.IneligibleError)) && l.slots.Load() > 0 {
 			l.shutDownAfterCommands(cause)
 		} else {
 			l.shutDown(cause)

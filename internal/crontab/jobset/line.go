@@ -105,16 +105,20 @@ func (l *line) shutDown(cause error) {
 }
 
 // shutDownAfterCommands keeps the job from starting further runs, and calls shutDown when its
-// commands have ended, or when the node stops serving the crontab. It does not block. Background
-// processes are not waited for, because they may never end.
+// commands have ended or hold up a tick, or when the node stops serving the crontab. It does not
+// block. Background processes are not waited for, because they may never end.
 func (l *line) shutDownAfterCommands(cause error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.closed, l.readyToRename, l.cause = true, false, cause
+	heldUp := l.heldUpTick()
 	l.group.set.serving.Go(func() {
 		for l.slots.Load() > 0 {
 			select {
 			case <-l.slotFreed:
+			case <-heldUp:
+				l.shutDown(cause)
+				return
 			case <-l.Lifetime().Done():
 				l.shutDown(nil)
 				return
@@ -132,10 +136,21 @@ func (l *line) isRunning(isReboot bool) bool {
 	return isReboot && l.busy || l.pinned || l.slots.Load() > 0
 }
 
-func (l *line) overlaps() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.spec.Job.Overlap
+// heldUpTick returns a channel that receives a value when a job with Overlap has a tick that the failed check
+// keeps it from starting. Without Overlap, that tick would be skipped anyway. The caller holds l.mu.
+func (l *line) heldUpTick() <-chan time.Time {
+	job := l.spec.Job
+	if !job.Overlap {
+		return nil
+	}
+	since := time.Now()
+	if failedAt := l.group.check.failedAt.Load(); failedAt != nil {
+		since = failedAt.Add(-checkGrace) // the check may have run for this job's tick
+	}
+	if tick := parseSchedule(job.Schedule, job.Zone).Next(since); !tick.IsZero() {
+		return time.After(time.Until(tick))
+	}
+	return nil
 }
 
 // awaitLeave blocks until the job has saved and started the tick that it is handling, if any. The

@@ -48,9 +48,9 @@ func (c *crontabRule) checkLineCauses(line Line) {
 	for _, r := range c.runs[line.ID] {
 		hasDrained := func(as Line) bool {
 			stopped := r.Told - as.drain()
-			failsAt := func(t time.Duration) bool { return c.mayBeIneligible(line.Child, r.Process, Span{t, t}) }
+			holdsUpTick := as.tickAfter(r.Tick) <= stopped && c.mayBeIneligible(line.Child, r.Process, Span{r.From - busyGrace, stopped - busyGrace})
 			return r.Process.Stopping <= stopped ||
-				as.Overlap && failsAt(stopped-busyGrace) && failsAt(stopped) ||
+				as.Overlap && holdsUpTick ||
 				c.wasAsked(Move, crontabName, c.whenAsked(line.Child, r, stopped)) ||
 				c.wasCutOffTooLong(line.Child, r, stopped)
 		}
