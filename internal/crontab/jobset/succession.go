@@ -78,7 +78,7 @@ func predecessors(joining []Job, removed []removedJob) map[string]*removedJob {
 	var pairs []pair
 	for _, job := range joining {
 		for i := range removed {
-			if r := &removed[i]; r.isSameLine(job) || r.hasScheduleOf(job) {
+			if r := &removed[i]; r.isSameLine(job) || r.hasScheduleOf(job) && !r.isUnrelatedTo(job) {
 				shared, different := r.compare(job)
 				rank := []int{oneUnless(r.wasToBecome(job)), oneUnless(r.isSameLine(job)), oneUnless(r.inPreviousVersion), -shared, different}
 				pairs = append(pairs, pair{job.ID, r, rank})
@@ -103,6 +103,19 @@ func oneUnless(condition bool) int {
 		return 0
 	}
 	return 1
+}
+
+// isUnrelatedTo reports whether r and job are in different files of a directory, which may belong to different
+// teams, and their commands share no word.
+func (r removedJob) isUnrelatedTo(job Job) bool {
+	if before, after := r.origin.Source.File, job.origin.Source.File; before == "" || after == "" || before == after {
+		return false
+	}
+	shared, _ := r.compare(job)
+	job.Text = ""
+	job.origin = job.originIn(job.origin.Crontab)
+	withoutCommand, _ := r.compare(job)
+	return shared == withoutCommand
 }
 
 // wasToBecome reports whether r is the former id of job: r's state names job.ID as its new id.
