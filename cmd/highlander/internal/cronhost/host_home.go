@@ -34,22 +34,31 @@ var (
 
 	// fileTools have no subcommands. After another program, a plain word need not be a path, as in "restic backup".
 	fileTools = strings.Fields("cat cd cp find gzip mkdir mv rm rsync tar touch")
+
+	// The rest of a command after one of elsewhereAfter is not about this directory, and the word after
+	// one of patternAfter is not a path. Nor is the "." of one of textTools.
+	elsewhereAfter = strings.Fields("-C docker kubectl podman ssh")
+	patternAfter   = strings.Fields("--exclude -iname -name -path")
+	textTools      = strings.Fields("cut grep jq tr yq")
 )
 
 // pathInHome returns the first relative path of a shell command that leads to one file from the home, and to
 // another or none from the working directory. It returns "" if there is no such path up to the first cd.
 func pathInHome(command, home string) string {
-	program, previous := "", ";"
+	program, previous, isElsewhere := "", ";", false
 	for _, word := range shellToken.FindAllString(command, -1) {
 		if word[0] == '#' {
 			break
 		}
 		isProgram := strings.ContainsAny(previous[:1], ";&|(")
 		if isProgram {
-			program = filepath.Base(word)
+			program, isElsewhere = filepath.Base(word), false
 		}
-		if !isProgram || strings.Contains(word, "/") {
-			isPath := strings.ContainsAny(word, "/.*") || slices.Contains(fileTools, program) || strings.ContainsAny(previous[:1], "<>")
+		isRedirected := strings.ContainsAny(previous[:1], "<>")
+		isPattern := slices.Contains(patternAfter, previous) || strings.Trim(word, `"'`) == "." && slices.Contains(textTools, program)
+		isArgument := !isProgram && !isElsewhere && !isPattern
+		if isArgument || isRedirected || isProgram && strings.Contains(word, "/") {
+			isPath := strings.ContainsAny(word, "/.*") || slices.Contains(fileTools, program) || isRedirected
 			if path := differingPath(patternOf(word), home, isPath); path != "" {
 				return path
 			}
@@ -57,7 +66,7 @@ func pathInHome(command, home string) string {
 		if previous == "cd" {
 			break
 		}
-		previous = word
+		previous, isElsewhere = word, isElsewhere || slices.Contains(elsewhereAfter, filepath.Base(word))
 	}
 	return ""
 }

@@ -27,13 +27,17 @@ func CheckZone(jobs ...Job) error {
 	}
 
 	i := slices.IndexFunc(jobs, func(job Job) bool { return !job.ZoneGiven && differsFromUTC(job.Schedule, zone) })
-	switch {
-	case i < 0:
+	if i < 0 {
 		return nil
-	case err != nil:
-		return fmt.Errorf("the schedule %.60q needs a time zone, and this host's is unknown (%w); give --zone UTC, or another zone", jobs[i].Schedule, err)
 	}
-	return fmt.Errorf("the schedule %.60q needs a time zone, as this host is not in UTC; give --zone %s to run it as cron does here, or --zone UTC", jobs[i].Schedule, zone)
+	subject := fmt.Sprintf("the schedule %.60q", jobs[i].Schedule)
+	if source := jobs[i].Source; source.Line > 0 {
+		subject += " in " + source.Place()
+	}
+	if err != nil {
+		return fmt.Errorf("%s needs a time zone, and this host's is unknown (%w); give --zone UTC, or another zone", subject, err)
+	}
+	return fmt.Errorf("%s needs a time zone, as this host is not in UTC; give --zone %s to run it as cron does here, or --zone UTC", subject, zone)
 }
 
 // differsFromUTC reports whether a valid schedule has other ticks in zone than in UTC. It compares the next ticks
