@@ -14,7 +14,7 @@ import (
 // not identify the period of such a job, and a downtime at midnight is no worse than any other.
 const frequentInterval = time.Hour
 
-const dayOverCause = "no node could start it on its own day"
+const dayOverCause = "no node could start it on its own day; a run now sees today's date"
 
 // isTooLate reports whether the run for tick must not start at now.
 func (m *stateMachine) isTooLate(tick, now time.Time) bool {
