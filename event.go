@@ -173,9 +173,6 @@ func (l *life) emit(kind EventKind, err error, attrs ...slog.Attr) {
 		if !kind.repeatsError() && errors.As(err, &panicked) {
 			attrs = append(attrs, slog.String("stack", string(panicked.Stack)))
 		}
-		if line.level == slog.LevelInfo && hooks.IsFollower(l.ctx) {
-			line.level = slog.LevelDebug
-		}
 		l.logStep(line.level, line.text, attrs)
 	}
 	l.observe(event)
@@ -199,6 +196,9 @@ func (l *life) lineFor(kind EventKind, err error) logLine {
 // logStep logs a line that every singleton logs. It needs little stack, unlike the methods of
 // slog.Logger: they would double the stack of Serve for good, and a node may have 100,000 of those.
 func (l *life) logStep(level slog.Level, text string, attrs []slog.Attr) {
+	if level == slog.LevelInfo && hooks.IsFollower(l.ctx) {
+		level = slog.LevelDebug
+	}
 	if l.log.Enabled(context.Background(), level) {
 		async.Log(l.log, level, text, append([]slog.Attr{slog.String("id", l.spec.ID), slog.String("node", l.node)}, attrs...))
 	}
