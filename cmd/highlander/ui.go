@@ -77,7 +77,7 @@ sender.`,
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "http://%s/%s\n", ln.Addr(), inLink)
+			_, _ = fmt.Fprintf(cmd.OutOrStdout(), "http://%s/%s\n", ln.Addr(), inLink) // the page works without it
 			return httpserver.Serve(ctx, ln, pagetoken.Require(token, page), hosts.allowed)
 		})
 	}
