@@ -53,7 +53,9 @@ func TestJobOutlastsRestartsOfAllHosts(t *testing.T) {
 		return slices.ContainsFunc(j.Nodes, func(n *Node) bool { return len(n.logged("lease acquired")) > 0 })
 	})
 	must(t, pause(t.Context(), 2*j.period))
-	if after := j.status(); !reflect.DeepEqual(after, before) || len(j.runs()) != lines {
+	after := j.status()
+	before.PausedTicks = after.PausedTicks // they grow with the time
+	if !reflect.DeepEqual(after, before) || after.PausedTicks.Count < 2 || len(j.runs()) != lines {
 		t.Errorf("the paused job has written %v; it was %+v, and is %+v", j.runs()[lines:], before, after)
 	}
 
