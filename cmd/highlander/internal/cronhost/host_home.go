@@ -90,7 +90,10 @@ func differingPath(pattern, home string, isPath bool) string {
 	}
 	matches, _ := filepath.Glob(filepath.Join(home, pattern)) // a word need not be a valid pattern
 	for _, match := range matches {
-		path, _ := filepath.Rel(home, match) // match is built on home
+		path, _ := filepath.Rel(home, match)     // match is built on home
+		if path[0] == '.' && pattern[0] == '*' { // unlike Glob, a shell skips hidden files
+			continue
+		}
 		there, errThere := os.Stat(match)
 		workdir.Follow(path)
 		here, errHere := os.Stat(path)

@@ -43,6 +43,7 @@ func TestRelativePathInTheHomeIsRefused(t *testing.T) {
 		"find /srv -name tmp":                 "",
 		"ssh db rm -r tmp":                    "",
 		"docker exec web bin/mine":            "",
+		"rm *file":                            "",
 		"./report":                            "",
 		"bin/rails runner Report":             "",
 		"restic backup /srv":                  "",
