@@ -118,8 +118,10 @@ func TestTLS(t *testing.T) {
 func offerTLS(t *testing.T, network, address string, handshake func(net.Conn)) (_ net.Addr, requests *atomic.Int32) {
 	t.Helper()
 	const (
-		// The protocol, the version, the connection's id, the salt, and capabilities that include TLS.
-		greeting   = "\x0a5.7.20\x00" + "\x01\x00\x00\x00" + "12345678\x00" + "\x00\x8a"
+		// The protocol, the version, the connection's id, the salt, capabilities that include TLS, 16 bytes
+		// that the test does not need, and the rest of the salt.
+		greeting = "\x0a5.7.20\x00" + "\x01\x00\x00\x00" + "12345678\x00" + "\x00\x8a" +
+			"\x00\x00\x00\x00\x00\x15\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00" + "123456789012\x00"
 		requestLen = 32 // of the request for TLS; a login is longer
 	)
 	listener, err := net.Listen(network, address)
