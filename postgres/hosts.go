@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"highlander/internal/connect/redial"
+	"highlander/internal/connect/servererr"
 )
 
 // hostsOf returns all that pgx tries. It lists a host twice if that may be used with TLS and
@@ -53,7 +53,7 @@ func (c *connector) connectToAny(ctx context.Context, hosts []*pgx.ConnConfig) (
 }
 
 // mayRetry is false while connectToHost runs, which repeats a stalled login by itself. It is also
-// false after a rejected login: repeating that could lock the account.
+// false after a rejected password: repeating that could lock the account.
 func mayRetry(host redial.Host) bool {
-	return host.Running == 0 && !strings.HasPrefix(sqlState(host.Err), classInvalidAuthorization)
+	return host.Running == 0 && !servererr.IsDenied(markCause(host.Err))
 }

@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 
 	"highlander/internal/hooks"
 	"highlander/internal/stores/sqlstore"
@@ -43,7 +44,11 @@ func (p prober) Probe(ctx context.Context, moveTo func(hooks.Answer) bool) error
 func (p prober) ask(ctx context.Context, c conn) (answer hooks.Answer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, p.table.ttl)
 	defer cancel()
-	server, err := c.query(ctx, p.table.sql("select case current_setting('transaction_read_only') when 'off' then $identity else 'standby' end"))
+	const identify = "select case current_setting('transaction_read_only') when 'off' then %s else 'standby' end"
+	server, err := c.query(ctx, fmt.Sprintf(identify, p.table.sql("$identity")))
+	if isRefusal(err) { // a new primary may hide its timeline, although the node's server does not
+		server, err = c.query(ctx, fmt.Sprintf(identify, startIdentity))
+	}
 	if answer.Server = string(server); answer.Server == "standby" {
 		return answer, errStandby
 	}
