@@ -59,13 +59,15 @@ func errorNumber(err error) uint16 {
 	return 0
 }
 
-// markCause marks an error with which the server says that it is full or locked.
+// markCause marks an error with which the server says that it is full or locked, or has rejected the password.
 func markCause(err error) error {
 	switch errorNumber(err) {
 	case errTooManyConnections, errTooManyUserConnections, errUserLimitReached:
 		return servererr.Mark(err, servererr.Full)
 	case errLockWaitTimeout:
 		return servererr.Mark(err, servererr.Locked)
+	case errLoginDenied, errLoginDeniedNoPassword:
+		return servererr.Deny(err)
 	}
 	return err
 }

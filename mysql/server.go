@@ -17,9 +17,9 @@ const isWritable = `(concat(@@global.read_only) in ('0', 'OFF') and @@global.inn
 // isDurable is the SQL condition for a server that confirms a commit only when it is on disk.
 const isDurable = "@@innodb_flush_log_at_trx_commit in (1, 3) and (@@log_bin = 0 or @@sync_binlog = 1)"
 
-// groupVariables has a row on a member of Galera or of a multi-primary Group Replication.
-const groupVariables = `show global variables where (variable_name = 'wsrep_on' and value = 'ON')` +
-	` or (variable_name = 'group_replication_single_primary_mode' and value = 'OFF')`
+// groupVariables shows whether the server is a member of Galera or of a multi-primary Group Replication. In
+// Percona XtraDB Cluster, wsrep_on is only a session variable, and is ON even without a provider.
+const groupVariables = `show session variables where variable_name in ('wsrep_on', 'wsrep_provider', 'group_replication_single_primary_mode')`
 
 var errReadOnly = errors.New("the server is read-only, as a replica is: connect to the primary")
 
@@ -63,8 +63,13 @@ func detectDialect(ctx context.Context, conn *sql.Conn) (*dialect, error) {
 		d.startTime = "unix_timestamp()"
 	}
 
-	group, err := queryRows(ctx, conn, groupVariables)
-	d.isGroup = len(group) > 0
+	rows, err := queryRows(ctx, conn, groupVariables)
+	variables := map[string]string{}
+	for _, row := range rows {
+		variables[row[0]] = row[1]
+	}
+	isGalera := variables["wsrep_on"] == "ON" && variables["wsrep_provider"] != "none"
+	d.isGroup = isGalera || variables["group_replication_single_primary_mode"] == "OFF"
 	return d, err
 }
 

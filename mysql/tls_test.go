@@ -58,6 +58,9 @@ func TestTLS(t *testing.T) {
 	if err := watchError(t, openStore(t, url+"tls=false")); !strings.Contains(strings.ToUpper(err.Error()), "TLS") {
 		t.Errorf("the error %q does not mention TLS", err)
 	}
+	if err := probe(t, openStore(t, url)); err != nil {
+		t.Errorf("a probe with the default TLS: %v", err)
+	}
 	for _, byDefault := range []string{server.URL(), server.DSN()} {
 		v := watch(t, openStore(t, byDefault))
 		v.put("id/a", "without a parameter: "+byDefault)
