@@ -31,7 +31,7 @@ func markCause(err error) error {
 		return servererr.Mark(err, servererr.Full)
 	case redis.HasErrorPrefix(err, "BUSY "): // another client's script has exceeded busy-reply-threshold
 		return servererr.Mark(err, servererr.Slow)
-	case redis.IsAuthError(err):
+	case redis.HasErrorPrefix(err, "WRONGPASS "):
 		return servererr.Deny(err)
 	}
 	return err

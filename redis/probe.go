@@ -7,8 +7,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/redis/go-redis/v9"
-
 	"highlander/internal/connect/redial"
 	"highlander/internal/hooks"
 	"highlander/store"
@@ -63,19 +61,18 @@ func (s *redisStore) Probe(ctx context.Context, moveTo func(hooks.Answer) bool) 
 	})
 }
 
-// identify asks the server for its run id and its sessions. It creates a new client, because the pool would
-// reuse an old connection.
+// identify asks the server for its run id and its sessions. It creates a new client with the node's options,
+// because the pool would reuse an old connection.
 func (s *redisStore) identify(ctx context.Context, progress *redial.Progress) (hooks.Answer, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	o := s.source.standalone()
-	client := newClient(&redis.Options{
-		Network: o.Network, Addr: o.Addr, Dialer: closingWith(ctx, o.Dialer), OnConnect: o.OnConnect, Protocol: o.Protocol, DB: o.DB,
-		Username: o.Username, Password: o.Password, CredentialsProvider: o.CredentialsProvider,
-		CredentialsProviderContext: o.CredentialsProviderContext, StreamingCredentialsProvider: o.StreamingCredentialsProvider,
-		DialTimeout: redial.Limit, ReadTimeout: redial.Limit, MaxRetries: -1, DialerRetries: 1,
-		DisableIdentity: true, MaintNotificationsConfig: withoutMaintenance(),
-	})
+	o := *s.source.standalone()
+	o.Dialer = closingWith(ctx, o.Dialer)
+	o.DialTimeout, o.ReadTimeout, o.WriteTimeout = redial.Limit, redial.Limit, redial.Limit
+	o.MaxRetries, o.DialerRetries, o.MinIdleConns, o.PipelinePoolSize = -1, 1, 0, -1 // a single connection
+	o.DisableIdentity, o.MaintNotificationsConfig = true, withoutMaintenance()
+	o.Limiter, o.PushNotificationProcessor = nil, nil // these have state, which belongs to the program's client
+	client := newClient(&o)
 	defer func() { _ = client.Close() }()
 
 	progress.Waiting(loginPatience)

@@ -7,9 +7,12 @@ import (
 
 	client "github.com/redis/go-redis/v9"
 
+	"highlander/internal/connect/servererr"
+	"highlander/internal/hooks"
 	"highlander/internal/test/slowserver"
 	"highlander/redis"
 	"highlander/store"
+	"highlander/store/storetest"
 )
 
 func TestProbes(t *testing.T) {
@@ -41,5 +44,36 @@ func TestProbes(t *testing.T) {
 				RejectLogins: func() { old.do(t, "ACL", "SETUSER", "app", "resetpass", ">other") },
 			}.TestProbes(t)
 		})
+	}
+}
+
+// prober returns a function that makes one probe for a node, which has connected by then.
+func prober(t *testing.T, url string) func() error {
+	t.Helper()
+	cluster, err := redis.Open(patient(url))
+	must(t, err)
+	closeLater(t, cluster)
+	storetest.First(t, cluster.Store())
+	return func() error {
+		return cluster.Store().(hooks.Prober).Probe(t.Context(), func(hooks.Answer) bool { return false })
+	}
+}
+
+func TestProbeLogsInWithAllOptionsOfTheNode(t *testing.T) {
+	t.Parallel()
+	server := startServer(t)
+	server.do(t, "ACL", "SETUSER", "app", "nopass")
+	server.do(t, "CONFIG", "SET", "requirepass", "other")
+	must(t, prober(t, "redis://app@"+server.addr()+"?auth_empty_password=true")())
+}
+
+// Such a login cannot lock an account, and may succeed later without a change of the node's password.
+func TestMissingPasswordDoesNotEndTheProbes(t *testing.T) {
+	t.Parallel()
+	server := startServer(t)
+	probe := prober(t, server.URL())
+	server.do(t, "CONFIG", "SET", "requirepass", "other")
+	if err := probe(); !client.IsAuthError(err) || servererr.IsDenied(err) {
+		t.Errorf("got the error %v", err)
 	}
 }
