@@ -17,6 +17,7 @@ type restoreState struct {
 	recreateDelay time.Duration
 
 	mu           sync.Mutex
+	existed      bool      // this node has seen the table
 	expected     bool      // the table has existed, or pg_restore has been seen
 	missingSince time.Time // zero unless the table was missing at the last check
 	unreported   bool      // a restore may have run since the last report of all records
@@ -26,7 +27,7 @@ type restoreState struct {
 func (r *restoreState) noteExists(complete bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.expected = true
+	r.existed, r.expected = true, true
 	r.missingSince = time.Time{}
 	r.unreported = r.unreported || !complete
 }
@@ -40,6 +41,12 @@ func (r *restoreState) noteMissing(restoring bool) {
 		r.missingSince = time.Now()
 		r.unreported = r.unreported || restoring
 	}
+}
+
+func (r *restoreState) hasExisted() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.existed
 }
 
 func (r *restoreState) isMissing() bool {

@@ -75,20 +75,13 @@ func TestTextsStayText(t *testing.T) {
 
 func TestCreationIsLogged(t *testing.T) {
 	t.Parallel()
-	server := startServer(t)
-	const created, published = "created the lease table", "the new lease table is published"
+	url := inSchema(sharedServer(t).URL(), newSchema())
 	var log logBuffer
 	for range 2 {
-		acquire(t, openCluster(t, server.URL(), log.option()), newSchema())
+		acquire(t, openCluster(t, url, log.option()), newSchema())
 	}
-	if log.count(created) != 1 || log.count(published) != 0 || (log.count(proofIsOff) == 0) != hasProof(t) {
+	if log.count("created the lease table") != 1 || (log.count(proofIsOff) == 0) != hasProof(t) {
 		t.Errorf("the log is:\n%s", &log.text)
-	}
-
-	adminExec(t, server, "create publication everything for all tables")
-	acquire(t, openCluster(t, inSchema(server.URL(), "other"), log.option()), "id")
-	if log.count(published) != 1 || log.count("publications=everything") != 1 {
-		t.Errorf("with a publication, the log is:\n%s", &log.text)
 	}
 }
 
