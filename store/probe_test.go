@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -114,4 +115,28 @@ func TestRejectedPasswordIsLoggedAndTriedOnce(t *testing.T) {
 			b.Errorf("the log is:\n%s", log)
 		}
 	})
+}
+
+func TestProbeThatKeepsFailingIsLoggedOnceAndRepeated(t *testing.T) {
+	warning := regexp.MustCompile(`WARN .*may miss a fail-over.* error="an unknown answer"`)
+	for failsFor, want := range map[time.Duration]int{time.Minute: 0, 10 * time.Minute: 2} {
+		inBubble(t, func(b *bubble) {
+			s := newProbingStore(b)
+			node := b.nodeWith("a", s)
+			b.acquire(node, "id")
+			for range 2 { // an answer in between lets the node warn again
+				s.locked(func() { s.refusal = errors.New("an unknown answer") })
+				time.Sleep(failsFor)
+				s.locked(func() { s.refusal = nil })
+				time.Sleep(2 * time.Minute)
+			}
+
+			if err := node.Close(); err != nil {
+				b.Error(err)
+			}
+			if log := b.log.String(); len(warning.FindAllString(log, -1)) != want {
+				b.Errorf("after failures for %v, want %d warnings in the log:\n%s", failsFor, want, log)
+			}
+		})
+	}
 }
