@@ -220,22 +220,7 @@ func beginRideOnSite(standbys int) (*world, *process) {
 	return w, holder
 }
 
-func TestRiderIsNotReplacedWhileTheServerIsFull(t *testing.T) {
-	for _, standbys := range []int{1, 2, 20} {
-		w, holder := beginRideOnSite(standbys)
-		w.spoilLogins(loginFull, w.nodes...)
-		w.site.old.answersAt = w.now + 8*time.Second
-		holder.link.on = nil // its connection is gone
-		w.reconnect(holder)
-		w.wantOneChild(6 * time.Minute)
-		report(t, w, "none", 1)
-		if children := w.children(); len(children) != 1 || children[0] == holder {
-			t.Errorf("none of %d standbys has taken over after the ride", standbys)
-		}
-	}
-}
-
-func TestDeadRiderIsReplacedAsSoonAsTheServerHasRoom(t *testing.T) {
+func TestFullServerDelaysNoTakeOverFromADeadRider(t *testing.T) {
 	for _, standbys := range []int{1, 2, 20} {
 		for _, fullFor := range []time.Duration{0, time.Minute} {
 			w, holder := beginRideOnSite(standbys)
@@ -244,7 +229,7 @@ func TestDeadRiderIsReplacedAsSoonAsTheServerHasRoom(t *testing.T) {
 			}
 			w.site.old.answersAt = w.now + 8*time.Second
 			w.crashes(holder)
-			w.wantOneChild(max(fullFor+probeInterval(worldTTL), 8*time.Second) + worldTTL + time.Second)
+			w.wantOneChild(8*time.Second + worldTTL + time.Second)
 			if children := w.children(); len(children) != 1 || children[0] == holder {
 				t.Errorf("none of %d standbys has taken over from a server that was full for %v", standbys, fullFor)
 			}
