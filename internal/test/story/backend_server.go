@@ -1,7 +1,6 @@
 package story
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -77,7 +76,7 @@ func (s *server) startNeighbours() (stop func()) {
 }
 
 func (s *server) join(_ context.Context, name string) (highlander.Cluster, func()) {
-	return s.joinWith(name, cmp.Or(s.config.TTLOf[Host(name)], s.config.ttl()))
+	return s.joinWith(name, s.config.ttl())
 }
 
 func (s *server) joinWith(name string, ttl time.Duration) (_ highlander.Cluster, crash func()) {

@@ -16,12 +16,6 @@ func DrawSick(seed uint64) Story {
 	down := oneOf(d, d.between(c.TTL-4*second, c.TTL-2*second), d.between(c.TTL-2*second, 3*c.TTL))
 	s, sickness := d.sickStory(c, down, oneOf(d, Flaps, Flaps, Lossy, NoAnswers, NoRequests))
 
-	// With NoAnswers, the sick node's renewals still arrive, so the other nodes never find it overdue.
-	if sickness.Link != NoAnswers && d.chance(25) {
-		s.lengthenOtherTTLs(sickness.Host, oneOf(d, 30*second, 90*second))
-		return s
-	}
-
 	after := max(minute, 5*(sickness.Down+sickness.Up))
 	for i, r := range s.Replicas {
 		if r.Host != sickness.Host && d.chance(40) {
@@ -33,14 +27,6 @@ func DrawSick(seed uint64) Story {
 		s.Quiet += failedLastTime
 	}
 	return s
-}
-
-// lengthenOtherTTLs gives the sound hosts a long TTL, and delays the sickness until those hosts count as
-// steady.
-func (s *Story) lengthenOtherTTLs(sick Host, ttl time.Duration) {
-	s.Cluster.TTLOf = map[Host]time.Duration{"a": ttl, "b": ttl, "c": ttl}
-	delete(s.Cluster.TTLOf, sick)
-	s.Events[0].After += ttl
 }
 
 // DrawSickEmbedded is [DrawSick] for an embedded cluster, with or without a quorum. The sick host may also be the

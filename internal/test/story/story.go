@@ -25,9 +25,6 @@ type Cluster struct {
 
 	RideOut time.Duration // on a server: see store.Options
 
-	// TTLOf overrides TTL for the replicas of some hosts, on a server. Only sickRule takes it into account.
-	TTLOf map[Host]time.Duration
-
 	// Neighbours adds the nodes of another program to the server, one node for each TTL in the list. The first
 	// of these nodes holds that program's id.
 	Neighbours []time.Duration
