@@ -22,11 +22,9 @@ const (
 where coalesce(database = current_database() and plugin = 'pgoutput', catalog_xmin is not null)`
 )
 
-// checkSubscribers returns a [tableError] if a new table may halt a logical subscriber.
+// checkSubscribers returns a [tableError] if a new table may halt a logical subscriber. That includes a
+// dropped table: a subscriber has either dropped it too, or has old rows that conflict with the new rows.
 func (t *table) checkSubscribers(ctx context.Context, c conn) error {
-	if t.restore.hasExisted() { // DROP TABLE is not replicated, so the subscribers still have the table
-		return nil
-	}
 	var reasons []string
 	for _, query := range []string{findPublication, findSlot} {
 		found, err := c.query(ctx, t.sql(query, "$name", quote(pgx.Identifier{t.schema}.Sanitize())))
@@ -40,6 +38,6 @@ func (t *table) checkSubscribers(ctx context.Context, c conn) error {
 		}
 	}
 	return tableErrorf(`table %s does not exist, and creating it could halt logical replication (%s); `+
-		`run what "highlander schema" prints on each subscriber, and then in this database as the nodes' role`,
+		`on each subscriber, drop any old copy of the table and run what "highlander schema" prints; then run that SQL here as the nodes' role`,
 		t.qualified("records"), strings.Join(reasons, ", "))
 }

@@ -70,9 +70,7 @@ func TestTableIsCreatedUnlessASubscriberMayLackIt(t *testing.T) {
 	check("a subscriber", newSchema(), true)
 	check("an existing table", existing, false)
 	adminExecIn(t, server, existing, "drop schema $schema cascade")
-	if err := write(running); err != nil {
-		t.Errorf("a running node does not create its dropped table: %v", err)
-	}
+	wantLine(t, write(running), haltsReplication)
 
 	adminExec(t, server, "revoke select on pg_replication_slots from public")
 	check("hidden slots", newSchema(), true)

@@ -17,7 +17,6 @@ type restoreState struct {
 	recreateDelay time.Duration
 
 	mu           sync.Mutex
-	existed      bool      // this node has seen the table
 	expected     bool      // the table has existed, or pg_restore has been seen
 	missingSince time.Time // zero unless the table was missing at the last check
 	unreported   bool      // a restore may have run since the last report of all records
@@ -27,7 +26,7 @@ type restoreState struct {
 func (r *restoreState) noteExists(complete bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.existed, r.expected = true, true
+	r.expected = true
 	r.missingSince = time.Time{}
 	r.unreported = r.unreported || !complete
 }
@@ -41,12 +40,6 @@ func (r *restoreState) noteMissing(restoring bool) {
 		r.missingSince = time.Now()
 		r.unreported = r.unreported || restoring
 	}
-}
-
-func (r *restoreState) hasExisted() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.existed
 }
 
 func (r *restoreState) isMissing() bool {
