@@ -21,6 +21,11 @@ type location struct {
 	masterName string   // under which Sentinels know the primary
 	epoch      uint64   // of the last fail-over that a Sentinel knows of; 0 if it may not be read
 
+	// downAfter is how long a Sentinel waits for a silent primary. It is 0 if the login may not read that
+	// setting, or may not count the Sentinels.
+	downAfter      time.Duration
+	knowsNoReplica bool // the Sentinel has no server to promote
+
 	// fingerprint identifies a Sentinel by the run ids of all others, which takes no further right.
 	// It is empty if the Sentinel lists none.
 	fingerprint string
@@ -148,6 +153,10 @@ func (l *locator) askSentinel(ctx context.Context, sentinel *redis.Client, at *l
 	if err := processIfAllowed(ctx, sentinel, others); err != nil {
 		return err
 	}
+	if others.Err() == nil {
+		at.downAfter, _ = time.ParseDuration(master.Val()["down-after-milliseconds"] + "ms")
+	}
+	at.knowsNoReplica = master.Val()["num-slaves"] == "0"
 	var runIDs []string
 	for _, other := range others.Val() {
 		at.peers = append(at.peers, net.JoinHostPort(other["ip"], other["port"]))

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"highlander/internal/connect/servererr"
 )
 
 // answerGrace is how long a search waits for the other hosts once it has enough answers.
@@ -20,6 +22,7 @@ type survey struct {
 	votes    []location // one for each server that has answered
 	known    []string   // the hosts that have answered or were announced
 	voters   int        // how many Sentinels there are, as far as this node knows
+	isDenied bool       // a host has rejected the password
 }
 
 // search asks all known hosts at once, and returns the primary that most of them name: one that
@@ -62,6 +65,8 @@ func (l *locator) search(ctx context.Context, kind searchKind) (survey, error) {
 	for received := 0; received < len(asked); received++ {
 		a := <-answers
 		if a.err != nil {
+			s.isDenied = s.isDenied || servererr.IsDenied(a.err)
+
 			// A host that cannot be reached says less about what is wrong than one that refuses.
 			if failure == nil || isNetworkError(failure) {
 				failure = a.err
@@ -137,6 +142,13 @@ func (s *survey) isMajority(primary string) bool { return 2*s.votesFor(primary) 
 
 // hasMajority reports whether most Sentinels name the chosen primary.
 func (s *survey) hasMajority() bool { return s.isMajority(s.primary) }
+
+// mayMissFailOver reports whether the Sentinels that have not answered can replace the primary by themselves.
+// One that rejects the password is not cut off, so a rejection is no sign of a netsplit.
+func (s *survey) mayMissFailOver() bool {
+	silent := s.voters - len(s.votes)
+	return s.mode == sentinelMode && 2*silent > s.voters && !s.isDenied && !s.knowsNoReplica
+}
 
 func isNetworkError(err error) bool {
 	var network net.Error

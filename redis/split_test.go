@@ -148,6 +148,8 @@ func TestWarningAboutAnUnfencedPrimary(t *testing.T) {
 	t.Parallel()
 	primary := startServer(t, strings.Fields("--user limited on >secret "+rights+" -info")...)
 	sentinel := startSentinel(t, monitor("main", primary))
+	locked := startSentinel(t, monitor("main", primary), "user app on >secret +sentinel|get-master-addr-by-name +sentinel|masters",
+		"user limited on >secret +sentinel|get-master-addr-by-name +sentinel|masters")
 	as := func(user string, host redisServer) opener {
 		return func(_ string, opts ...store.Option) (*store.Cluster, error) {
 			return redis.Open(patient("redis://"+user+":secret@"+host.addr()), opts...)
@@ -160,10 +162,11 @@ func TestWarningAboutAnUnfencedPrimary(t *testing.T) {
 		open                    opener
 		replicas, lag, warnings int
 	}{
-		"the defaults":     {open: as("app", sentinel), lag: 10, warnings: 1},
-		"both settings":    {open: as("app", sentinel), replicas: 1, lag: 3},
-		"a lag of zero":    {open: as("app", sentinel), replicas: 1, warnings: 1},
-		"no right to INFO": {open: as("limited", sentinel), lag: 10},
+		"the defaults":     {open: as("app", sentinel), lag: 10},
+		"few rights":       {open: as("app", locked), lag: 10, warnings: 1},
+		"both settings":    {open: as("app", locked), replicas: 1, lag: 3},
+		"a lag of zero":    {open: as("app", locked), replicas: 1, warnings: 1},
+		"no right to INFO": {open: as("limited", locked), lag: 10},
 		"no Sentinel":      {open: as("app", primary), lag: 10},
 		"a FailoverClient": {open: byClient(t, failover), lag: 10, warnings: 1},
 		"a plain client":   {open: byClient(t, plain), lag: 10},

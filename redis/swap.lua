@@ -1,11 +1,13 @@
 -- All records are in one hash: KEY has "REVISION VALUE". Its field .n is the number of
 -- the last message that was published, .size the number of fields, and .secret signs the messages.
 --
--- ARGV is the channel; the run id that Watch has seen, or ""; "1" if INFO may be called; the
--- client's time in microseconds; a secret, in case the hash has none; then the key, the revision
--- and the value of each record.
+-- ARGV is the channel; the run id that Watch has seen, or ""; "1" if INFO may be called; "1" to
+-- look for a replica; the client's time in microseconds; a secret, in case the hash has none; then
+-- the key, the revision and the value of each record.
+--
+-- It returns 1 if it has looked for a replica and found none, and otherwise 0.
 local hash, news = KEYS[1], {}
-local channel, run, mayCallInfo, microseconds = ARGV[1], ARGV[2], ARGV[3] == '1', ARGV[4]
+local channel, run, mayCallInfo, seeksReplica, microseconds = ARGV[1], ARGV[2], ARGV[3] == '1', ARGV[4] == '1', ARGV[5]
 if mayCallInfo then
 	local info = redis.pcall('info', 'server')
 	local actual = type(info) == 'string' and string.match(info, 'run_id:(%w+)') or ''
@@ -41,7 +43,7 @@ end
 
 -- The time keeps revisions unique when the server forgets writes and reuses their numbers.
 local revision = microseconds .. '.' .. n
-for i = 6, #ARGV, 3 do
+for i = 7, #ARGV, 3 do
 	local key, old, value = ARGV[i], ARGV[i + 1], ARGV[i + 2]
 	local stored = redis.call('hget', hash, key) or ''
 	local current = string.match(stored, '^([%d.]+) ') or ''
@@ -62,7 +64,7 @@ for i = 6, #ARGV, 3 do
 	end
 end
 if edited or #news > 0 then
-	local secret = redis.call('hget', hash, '.secret') or ARGV[5]
+	local secret = redis.call('hget', hash, '.secret') or ARGV[6]
 	redis.call('hset', hash, '.n', n, '.size', 0, '.secret', secret)
 	redis.call('hset', hash, '.size', redis.call('hlen', hash))
 
@@ -71,4 +73,7 @@ if edited or #news > 0 then
 	local signature = redis.sha1hex(secret .. redis.sha1hex(secret .. channel .. '\n' .. message))
 	redis.call('publish', channel, message .. '\n.signature\n' .. signature)
 end
-return redis.status_reply('OK')
+
+-- A replica reports once a second. After a netsplit it stays connected for a minute, but its lag grows.
+local replication = mayCallInfo and seeksReplica and redis.pcall('info', 'replication')
+return type(replication) == 'string' and not string.find(replication, ',lag=[0-3]%D') and 1 or 0

@@ -90,6 +90,7 @@
 //   - outage: when this node's requests last failed
 //   - prober: this node's last probe, and when the next may begin
 //   - absentees: the nodes that may have gone to a new primary
+//   - isolation: whether this node may be cut off together with its primary
 //   - sessionTable: all known sessions, and totals such as the longest TTL and the size of the cluster
 //   - provedDeaths: the other nodes on this host that are proved to be dead
 //   - idTable: an idState for each known id, with its checkpoints

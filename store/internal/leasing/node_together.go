@@ -1,7 +1,7 @@
 package leasing
 
 // The methods in this file stop this node's children if its peers may have moved to a new primary without it
-// (rule Stay together).
+// (rules Stay together and Fence).
 
 // noteFailure records that a request has failed or timed out. At the start of an outage, it notes which peers must
 // come back from it.
@@ -56,9 +56,10 @@ func (n *Node) absentAt() Instant {
 // that it cannot reach. The peers take this node's ids a TTL after they arrive there, and a child needs up to
 // half a TTL to stop.
 func (n *Node) leftBehindAt() Instant {
-	at, ttl := Never, n.config.TTL
+	ttl := n.config.TTL
+	at := n.isolation.stopAt(ttl)
 	if n.absentees.mustFollow() {
-		at = n.absentees.movedAt.Add(ttl / 2)
+		at = min(at, n.absentees.movedAt.Add(ttl/2))
 	}
 
 	// A peer's silence counts only if the server has been storing this node's renewals meanwhile.

@@ -51,7 +51,7 @@ func (w *world) excusesOverlap(id string, p, q *process) bool {
 		isNewcomer := func(p, holder *process) bool {
 			return p.host == lateHost && holder.own.count > 1 && holder.link.on == p.link.on
 		}
-		return excuseUnfenced.If(!w.hasSignOfFailOver()) || excuseNewcomer.If(isNewcomer(p, q) || isNewcomer(q, p))
+		return excuseUnfenced.If(w.site.split == nil && !w.hasSignOfFailOver()) || excuseNewcomer.If(isNewcomer(p, q) || isNewcomer(q, p))
 	}
 	ridesAlone := func(p *process) bool {
 		l := p.leases[id]

@@ -38,6 +38,7 @@ const (
 // site is the state and the plan of a world with two servers.
 type site struct {
 	old, next *server
+	split     *split // nil unless monitors choose the primary
 
 	isGroup       bool   // each connection answers under another name
 	refusesWrites bool   // the old server refuses writes with an error
@@ -246,7 +247,7 @@ func simulateSite(profile string, seed uint64, tell func(string)) (w *world) {
 	return w
 }
 
-var siteProfiles = map[string]func(*world){"stalls": (*world).playStalls, "fail-over": (*world).playFailOver}
+var siteProfiles = map[string]func(*world){"stalls": (*world).playStalls, "fail-over": (*world).playFailOver, "split": (*world).playSplit}
 
 // In this run, all nodes of a crowd give their ids up, and so rest.
 func TestRestingNodeThatIsLeftBehindKeepsProbing(t *testing.T) {
@@ -254,8 +255,8 @@ func TestRestingNodeThatIsLeftBehindKeepsProbing(t *testing.T) {
 	report(t, simulateSite(profile, seed, nil), profile, seed)
 }
 
-// TestOnePrimaryWhateverHappens simulates short stalls, which must stop no child, and fail-overs in which nothing
-// fences the former primary. To see what happens in one cluster:
+// TestOnePrimaryWhateverHappens simulates short stalls, which must stop no child, fail-overs in which nothing
+// fences the former primary, and netsplits under monitors. To see what happens in one cluster:
 //
 //	go test ./store/internal/leasing -v -run WhateverHappens -profile fail-over -seed 7
 func TestOnePrimaryWhateverHappens(t *testing.T) {

@@ -59,7 +59,18 @@ type link struct {
 	replicas int // a load balancer sends this many logins to replicas before each that reaches the primary
 	logins   int
 
+	reachesOldAt                         time.Duration // a netsplit separates it from the old server until then
+	monitorsSilentFrom, monitorsSilentTo time.Duration
+
 	probes, moves int
+}
+
+// answersAt returns the time until which p gets no answer from a server.
+func (w *world) answersAt(p *process, s *server) time.Duration {
+	if s == w.site.old {
+		return max(s.answersAt, p.link.reachesOldAt)
+	}
+	return s.answersAt
 }
 
 const (
@@ -78,7 +89,7 @@ func (w *world) logIn(p *process, isWanted func() bool, done func(*server, Probe
 	if l.logins++; l.logins%(l.replicas+1) != 0 {
 		fault = loginRefused
 	}
-	wait := max(0, s.answersAt-w.now)
+	wait := max(0, w.answersAt(p, s)-w.now)
 	switch {
 	case p.dead || !isWanted():
 	case fault == loginRefused:
@@ -106,7 +117,7 @@ func (w *world) reconnect(p *process) {
 	}
 
 	if s := p.link.on; s != nil {
-		w.after(max(loginHeadStart, s.answersAt-w.now+w.delay()), func() { begin(s) })
+		w.after(max(loginHeadStart, w.answersAt(p, s)-w.now+w.delay()), func() { begin(s) })
 	}
 	var logIn func()
 	logIn = func() {
@@ -135,6 +146,9 @@ func (w *world) watchOn(p *process, s *server) {
 
 // nameOf returns the name under which a server answers a new connection.
 func (w *world) nameOf(s *server) string {
+	if w.site.split != nil {
+		return ""
+	}
 	if w.site.isGroup {
 		return fmt.Sprint("member ", w.Uint64())
 	}
@@ -143,7 +157,7 @@ func (w *world) nameOf(s *server) string {
 
 func (w *world) report(p *process, changes Changes) {
 	watch, s := p.watch, p.link.on
-	p.news = max(p.news, w.now+w.delay(), s.answersAt)
+	p.news = max(p.news, w.now+w.delay(), w.answersAt(p, s))
 	w.input(p, p.news-w.now, func() {
 		if l := p.link; p.watch == watch {
 			changes.Forgot, l.watched = l.watched != nil && l.watched != s, s
@@ -163,7 +177,7 @@ func (w *world) sendOnLink(p *process, r Record) {
 		w.input(p, w.delay(), func() { p.SetServerCause(""); p.HandleWriteError() })
 		return
 	}
-	takes := max(w.delay(), s.answersAt-w.now, s.commitsAt-w.now)
+	takes := max(w.delay(), w.answersAt(p, s)-w.now, s.commitsAt-w.now)
 	if timeout := p.SwapTimeout(); takes > timeout {
 		w.input(p, timeout, func() {
 			if p.HandleWriteError(); p.watch == watch && !p.watchHangs {
@@ -172,6 +186,10 @@ func (w *world) sendOnLink(p *process, r Record) {
 		})
 	}
 	w.after(takes, func() {
+		if w.site.split != nil {
+			found := w.isolationOf(p)
+			w.input(p, w.delay(), func() { p.SetIsolation(found) })
+		}
 		if s.records[r.key].revision != r.revision {
 			return
 		}
