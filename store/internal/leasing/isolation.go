@@ -36,13 +36,16 @@ func (i *isolation) note(found hooks.Isolation, since Instant) {
 // then, because a holder on the other side may keep its child through the fail-over.
 func (i *isolation) isCutOff() bool { return i.aloneAt != Never }
 
-// stopAt returns when this node must stop its children, or Never. The nodes on a new primary wait a TTL for this
-// node, and a child needs up to half of that to stop.
+// stopAt returns when this node must stop its children, or Never. Another node can take its ids once a replica has
+// been promoted, and the last renewal on that replica is a TTL old. A child needs up to half a TTL to stop.
+//
+// A roll call on the new primary is no further delay to count on: an expiry that was queued during the outage
+// ends it.
 func (i *isolation) stopAt(ttl time.Duration) Instant {
 	if !i.isCutOff() {
 		return Never
 	}
-	return max(i.failOverAt, i.aloneAt).Add(ttl / 2)
+	return max(i.failOverAt, i.aloneAt.Add(ttl)).Add(-ttl / 2)
 }
 
 // SetIsolation tells the node what its last write has found out about the primary.

@@ -60,6 +60,7 @@ type link struct {
 	logins   int
 
 	reachesOldAt                         time.Duration // a netsplit separates it from the old server until then
+	queued                               []Record      // its writes during that split, which go to the server that it reaches next
 	monitorsSilentFrom, monitorsSilentTo time.Duration
 
 	probes, moves int
@@ -142,6 +143,10 @@ func (w *world) watchOn(p *process, s *server) {
 	}
 	p.watchHangs = false
 	w.report(p, Changes{All: true, Server: l.name, Records: s.snapshot()})
+	for _, r := range l.queued {
+		w.storeOn(s, r)
+	}
+	l.queued = nil
 }
 
 // nameOf returns the name under which a server answers a new connection.
@@ -177,6 +182,9 @@ func (w *world) sendOnLink(p *process, r Record) {
 		w.input(p, w.delay(), func() { p.SetServerCause(""); p.HandleWriteError() })
 		return
 	}
+	if s == w.site.old && w.now < p.link.reachesOldAt {
+		p.link.queued = append(p.link.queued, r)
+	}
 	takes := max(w.delay(), w.answersAt(p, s)-w.now, s.commitsAt-w.now)
 	if timeout := p.SwapTimeout(); takes > timeout {
 		w.input(p, timeout, func() {
@@ -190,25 +198,30 @@ func (w *world) sendOnLink(p *process, r Record) {
 			found := w.isolationOf(p)
 			w.input(p, w.delay(), func() { p.SetIsolation(found) })
 		}
-		if s.records[r.key].revision != r.revision {
-			return
-		}
-		s.revision++
-		if r.revision = fmt.Sprint(s.name, s.revision); r.isEmpty() {
-			r.revision = ""
-			delete(s.records, r.key)
-		} else {
-			s.records[r.key] = r
-		}
-		if w.tell != nil {
-			w.say(nil, s.name, "has", r.Encode())
-		}
-		for _, q := range w.nodes {
-			if q.link.on == s && !q.watchHangs && !q.dead {
-				w.report(q, Changes{Records: []Record{r}})
-			}
-		}
+		w.storeOn(s, r)
 	})
+}
+
+// storeOn compares and swaps a record, and reports the change.
+func (w *world) storeOn(s *server, r Record) {
+	if s.records[r.key].revision != r.revision {
+		return
+	}
+	s.revision++
+	if r.revision = fmt.Sprint(s.name, s.revision); r.isEmpty() {
+		r.revision = ""
+		delete(s.records, r.key)
+	} else {
+		s.records[r.key] = r
+	}
+	if w.tell != nil {
+		w.say(nil, s.name, "has", r.Encode())
+	}
+	for _, q := range w.nodes {
+		if q.link.on == s && !q.watchHangs && !q.dead {
+			w.report(q, Changes{Records: []Record{r}})
+		}
+	}
 }
 
 // followPrimary does for p what package store does with a Ready.

@@ -61,7 +61,7 @@ func (w *world) joinSide(p *process, isWithPrimary bool, detection time.Duration
 // playSplit cuts off the primary with some of the nodes, or only makes the monitors silent.
 func (w *world) playSplit() {
 	s := split{from: w.now, to: w.now + w.upTo(2*time.Minute), keepsReplica: w.IntN(4) == 0}
-	s.failOverAfter = []time.Duration{time.Second, 5 * time.Second, 30 * time.Second}[w.IntN(3)]
+	s.failOverAfter = []time.Duration{time.Second + w.upTo(2*worldTTL), 30 * time.Second}[w.IntN(2)]
 	areAllWithPrimary := s.keepsReplica || w.IntN(4) == 0
 	isWithPrimary := func(*process) bool { return areAllWithPrimary || w.IntN(2) == 0 }
 	w.beginSplit(s, isWithPrimary)
@@ -70,7 +70,7 @@ func (w *world) playSplit() {
 	}
 
 	w.run(s.to + time.Minute)
-	endsEarly := s.to < s.from+s.failOverAfter-2*time.Second
+	endsEarly := s.to < s.from+s.failOverAfter-worldTTL/2-detectionTime-time.Second
 	if areAllWithPrimary && (s.keepsReplica || endsEarly) && w.site.stops > 0 {
 		w.breaks(ruleNoStop, w.site.stops, " children were stopped")
 	}
@@ -78,7 +78,7 @@ func (w *world) playSplit() {
 }
 
 func TestHolderThatIsCutOffWithThePrimaryStopsBeforeItsSuccessorStarts(t *testing.T) {
-	for _, failOverAfter := range []time.Duration{time.Second, 30 * time.Second} {
+	for _, failOverAfter := range []time.Duration{time.Second, worldTTL, 30 * time.Second} {
 		onSite(t, 3, func(t *testing.T, w *world, holder *process) {
 			w.beginSplit(split{from: w.now, to: forEver, failOverAfter: failOverAfter}, func(p *process) bool { return p == holder })
 			w.wantOneChild(2 * time.Minute)
@@ -101,8 +101,8 @@ func TestStandbyThatIsCutOffWithThePrimaryBeginsNoLease(t *testing.T) {
 
 func TestSplitThatEndsBeforeAFailOverStopsNoChild(t *testing.T) {
 	onSite(t, 3, func(t *testing.T, w *world, holder *process) {
-		w.beginSplit(split{from: w.now, to: w.now + 25*time.Second, failOverAfter: 30 * time.Second}, func(p *process) bool { return p == holder })
-		if w.run(w.now + 24*time.Second); w.site.stops > 0 {
+		w.beginSplit(split{from: w.now, to: w.now + 15*time.Second, failOverAfter: 30 * time.Second}, func(p *process) bool { return p == holder })
+		if w.run(w.now + time.Minute); w.site.stops > 0 {
 			t.Error("the child was stopped before the monitors could have replaced the primary")
 		}
 	})
