@@ -2,6 +2,7 @@ package cron
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -61,7 +62,21 @@ func (h *holder) followLine(now time.Time) {
 		h.adoptSchedule(now)
 		h.takeOverRunPending = h.takeOverRunPending && h.plan.kind.RunsAtTakeOver
 	}
+	h.noteEdit(now)
 	h.followPauses(now, spec.Pause)
+}
+
+// noteEdit records when the job's settings have changed, so that status does not judge them by the
+// ticks that earlier settings have skipped.
+func (m *stateMachine) noteEdit(now time.Time) {
+	settings := cronline.Digest(fmt.Sprint(m.plan.digest, m.plan.Timeout, m.plan.Overlap, m.Origin.Source.Command))
+	if settings == m.Settings {
+		return
+	}
+	if m.Settings != "" {
+		m.EditedAt = milliOf(now)
+	}
+	m.Settings, m.changed = settings, true
 }
 
 // join updates the state of a job that was added to its crontab, or whose id is served again after
@@ -116,6 +131,7 @@ func (s *state) inherit(former *state) {
 	s.PausedUntil, s.PauseReply, s.PausedTicks = former.PausedUntil, former.PauseReply, former.PausedTicks
 	s.CrontabPausedAt, s.CrontabResumedAt = former.CrontabPausedAt, former.CrontabResumedAt
 	s.LastSuccess, s.AcknowledgedAt, s.Output = former.LastSuccess, former.AcknowledgedAt, former.Output
+	s.Settings, s.EditedAt = former.Settings, former.EditedAt
 	// Keep the replies, so that a request that was answered under the former id is not applied
 	// again when the client resends it to the new id.
 	s.Replies = former.Replies

@@ -126,7 +126,7 @@ func (m *stateMachine) adoptSchedule(now time.Time) {
 		m.Last = now
 	}
 	m.setSchedule(m.plan)
-	m.changed = true
+	m.EditedAt, m.changed = milliOf(now), true
 }
 
 func (m *stateMachine) scheduleChanged() bool {

@@ -8,7 +8,8 @@ import (
 )
 
 // A job gets the warning "keeps skipping ticks" if at least skippingRuns of its runs each lasted so long that a
-// tick was skipped. Only the current run and the last recentRuns completed runs are considered.
+// tick was skipped. Only the current run and the last recentRuns completed runs are considered, and only
+// the ticks since the job was last edited, because the edit may have been the remedy.
 //
 // While the runs of a job overlap, any skipped tick in its results is enough. Such a job skips a tick only at
 // its limit of concurrent runs, so all of those runs have outlasted the tick.
@@ -53,7 +54,7 @@ func runsThatSkippedTicks(job cron.Status) (runs []cron.Result) {
 		case r.Attempts > 0:
 			ended++
 			run, isCandidate = r, ended <= recentRuns || hasOverlappingRuns(job)
-		case r.Outcome == cron.Skipped && !r.Manual && isCandidate:
+		case r.Outcome == cron.Skipped && !r.Manual && isCandidate && r.Tick.After(job.EditedAt):
 			runs, isCandidate = append(runs, run), false
 		}
 	}

@@ -33,6 +33,8 @@ func TestJobThatKeepsSkippingTicksIsAWarning(t *testing.T) {
 		"a retry, and no skip": {awaitsRetry + resultsOf("rs"), "failed recently at 2027-03-01 03:11:01 UTC, on b, and will be tried again: boom"},
 		"now and then":         {resultsOf("rrsrrs"), warning + "03:10:00 UTC on a, which took 1m0.4s" + remedy},
 		"it has stopped":       {resultsOf("rrrrsrs"), ""},
+		"an edit since":        {`"set_at":@-1,` + resultsOf("rsrs"), ""},
+		"an edit in vain":      {`"set_at":@-5,` + resultsOf("rsrsrs"), warning + "03:11:00 UTC on a, which took 1m0.4s" + remedy},
 		"one slow run":         {resultsOf("rsrr"), ""},
 		"one, and an outage":   {resultsOf("rsmsr"), ""},
 		"triggers during runs": {resultsOf("rtrt"), ""},
