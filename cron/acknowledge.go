@@ -1,8 +1,10 @@
 package cron
 
 import (
+	"slices"
 	"time"
 
+	"highlander/internal/crontab/cronline"
 	"highlander/internal/hooks"
 )
 
@@ -34,6 +36,17 @@ func openFailures(results []Result) (indexes []int) {
 		}
 	}
 	return indexes
+}
+
+// noteRecovery sets RecoveredAt if s.Results[i] is a success that leaves no failure open, and the job
+// had a failed run until then.
+func (s *state) noteRecovery(i int) {
+	results := s.status().Results
+	earlier := results[i+1:]
+	isFailedRun := func(j int) bool { return earlier[j].Outcome.IsFailure() && !cronline.MeansStopped(earlier[j].Error) }
+	if results[i].Outcome == Succeeded && len(openFailures(results)) == 0 && slices.ContainsFunc(openFailures(earlier), isFailedRun) {
+		s.RecoveredAt = milliOf(results[i].Started.Add(results[i].Duration))
+	}
 }
 
 // acknowledge acknowledges the job's failures for an operator, and reports whether there were any.

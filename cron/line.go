@@ -131,7 +131,7 @@ func (s *state) inherit(former *state) {
 	s.PausedUntil, s.PauseReply, s.PausedTicks = former.PausedUntil, former.PauseReply, former.PausedTicks
 	s.CrontabPausedAt, s.CrontabResumedAt = former.CrontabPausedAt, former.CrontabResumedAt
 	s.LastSuccess, s.AcknowledgedAt, s.Output = former.LastSuccess, former.AcknowledgedAt, former.Output
-	s.Settings, s.EditedAt = former.Settings, former.EditedAt
+	s.Settings, s.EditedAt, s.RecoveredAt = former.Settings, former.EditedAt, former.RecoveredAt
 	// Keep the replies, so that a request that was answered under the former id is not applied
 	// again when the client resends it to the new id.
 	s.Replies = former.Replies

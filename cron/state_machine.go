@@ -557,6 +557,7 @@ func (m *stateMachine) record(e entry) {
 	}
 	m.Results = slices.Insert(m.Results, 0, e)
 	m.noteSuccess(e)
+	m.noteRecovery(0)
 	m.Results = m.Results[:min(len(m.Results), MaxResults)]
 }
 

@@ -17,10 +17,11 @@ type jobEvent int
 const (
 	jobFailed      jobEvent = iota + 1
 	jobFailedAgain          // the previous run had failed too
-	jobStopped              // an operator stopped a run
-	jobSkipped              // ticks were skipped, as a run was still going; Details.Cause is "a tick" or "ticks"
-	jobMissed               // no run could start in time; Details.Cause is "a tick" or "ticks"
-	jobPausedTicks          // ticks fell into a pause that has ended
+	jobRecovered
+	jobStopped     // an operator stopped a run
+	jobSkipped     // ticks were skipped, as a run was still going; Details.Cause is "a tick" or "ticks"
+	jobMissed      // no run could start in time; Details.Cause is "a tick" or "ticks"
+	jobPausedTicks // ticks fell into a pause that has ended
 	jobAcknowledged
 	jobPaused
 	jobResumed
@@ -29,8 +30,8 @@ const (
 )
 
 // JobChanges returns the events in a job's saved status: failed runs, ticks that did not run, and the latest
-// stop, reset, pause and resume, including a pause or resume of its crontab. Consecutive failed runs become one
-// change, as do all skipped ticks and all missed ticks, so that a frequent job does not crowd out other events.
+// recovery, stop, reset, pause and resume, including a pause or resume of its crontab. Consecutive failed runs become
+// one change, as do all skipped ticks and all missed ticks, so that a frequent job does not crowd out other events.
 func JobChanges(id string, job cron.Status, lastFailure *highlander.Failure) []Change {
 	id = WithLine(id, cronline.Source{File: job.File, Line: job.Line})
 	var changes []Change
@@ -60,6 +61,9 @@ func JobChanges(id string, job cron.Status, lastFailure *highlander.Failure) []C
 	isItsMiss := func(r cron.Result) bool { return r.Outcome == cron.Missed && r.Tick.Equal(lastFailure.Tick) }
 	if f := lastFailure; len(changes) == 0 && f != nil && !f.Tick.IsZero() && !slices.ContainsFunc(job.Results, isItsMiss) {
 		add(id, f.Time, Details{job: jobFailed, From: f.Node, Cause: f.Error})
+	}
+	if len(changes) > 0 { // a result that arrived late may have taken back the failure
+		add(id, job.RecoveredAt, Details{job: jobRecovered})
 	}
 
 	skippedAt, skipped := lostTicks(job, cron.Skipped)
@@ -96,6 +100,8 @@ func lostTicks(job cron.Status, outcome cron.Outcome) (latest time.Time, text st
 // describeJobEvent returns the text of a change that [JobChanges] has returned.
 func (s Details) describeJobEvent(subject string) string {
 	switch s.job {
+	case jobRecovered:
+		return subject + " recovered: a run succeeded"
 	case jobStopped:
 		return "an operator stopped a run of " + subject
 	case jobSkipped:

@@ -29,10 +29,10 @@ func TestNewsTellsOfFailedRunsAndPauses(t *testing.T) {
 		run(-7, "timed-out", "stopped after 1m0s"))
 	report.History = []highlander.LeaseEnd{ended(-6, "b#1", "stopped")}
 	report.Failure = &highlander.Failure{Time: at(-1), Tick: at(-1), Node: "a#1", Error: "no disk"}
-	recovered := job("recovered", "", run(0, "succeeded", ""))
+	recovered := job("backup", fmt.Sprintf(`"recovered_at":%d,`, at(-50).UnixMilli()), run(0, "succeeded", ""))
 	recovered.Failure = &highlander.Failure{Time: at(-60), Tick: at(-60), Node: "b#1", Error: "no memory"}
 
-	ids := []highlander.IDStatus{report, recovered}
+	ids := []highlander.IDStatus{report, recovered, job("never-failed", fmt.Sprintf(`"recovered_at":%d,`, at(-9).UnixMilli()))}
 	for i := range 30 {
 		ids = append(ids, job(fmt.Sprint("shop/", i), fmt.Sprintf(`"paused_at":%d,"resumed_at":%d,`, at(-30).UnixMilli(), at(-20).UnixMilli())))
 	}
@@ -44,7 +44,8 @@ func TestNewsTellsOfFailedRunsAndPauses(t *testing.T) {
 		"-7m0s true report (line 12) failed on a#1: stopped after 1m0s",
 		"-20m0s false an operator resumed 30 ids",
 		"-30m0s false an operator paused 30 ids",
-		"-1h0m0s true recovered failed on b#1: no memory")
+		"-50m0s false backup recovered: a run succeeded",
+		"-1h0m0s true backup failed on b#1: no memory")
 }
 
 func TestNewsTellsOfLostTicksOnceForEachOutcome(t *testing.T) {
