@@ -26,6 +26,7 @@ type Failure struct {
 	ExitCode int    `json:"exit_code,omitempty"`
 
 	// Output has the last lines that a command of "highlander serve" or "highlander cron" has printed.
+	// A line that begins with "[…" stands for omitted output.
 	Output string `json:"output,omitempty"`
 
 	// InRow is the number of consecutive failures, counted across all nodes, and Since is the time
@@ -56,12 +57,13 @@ const (
 )
 
 func newFailure(at time.Time, node, text string, evidence hooks.Evidence) Failure {
+	output := safeerr.Tail(safeerr.ForStorage(evidence.Output), maxFailureOutputLines, maxFailureOutputLen-safeerr.MaxLogNoteLen)
 	return Failure{
 		Time:     at.UTC().Truncate(time.Millisecond),
 		Node:     node,
 		Error:    safeerr.Line(safeerr.ForStorage(text), maxFailureErrorLen),
 		ExitCode: evidence.ExitCode,
-		Output:   safeerr.Tail(safeerr.ForStorage(evidence.Output), maxFailureOutputLines, maxFailureOutputLen),
+		Output:   safeerr.NameLog(output, node),
 	}
 }
 

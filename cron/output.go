@@ -11,8 +11,8 @@ import (
 )
 
 // The last lines of output of a failed run are stored in its highlander.Failure. But there is no
-// Failure for a run that hangs or that an operator has stopped, and a node that dies cannot write
-// one. For these cases, the job's state has the last lines of output of one run.
+// Failure for a run that hangs, waits for a retry or was stopped by an operator, and a node that dies
+// cannot write one. For these cases, the job's state has the last lines of output of one run.
 
 const (
 	// A run's output is included in every save of the state. If nothing but the output has changed,
@@ -63,7 +63,7 @@ func (o *runOutput) shorten() bool {
 	return true
 }
 
-// finishOutput is called when an attempt has ended. If the attempt's result has no output, as when
+// finishOutput is called when an attempt or a run ends. If the attempt's result has no output, as when
 // it ran on another node, the result gets the output from the state. state.Output is then cleared,
 // with two exceptions: it keeps the output of an attempt that an operator has stopped, and the
 // output of another run while runs are still in progress.

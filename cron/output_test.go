@@ -10,6 +10,7 @@ import (
 
 	"highlander"
 	"highlander/internal/crontab/cronline"
+	"highlander/internal/hooks"
 )
 
 // printing returns a job whose runs take half an hour, and have the output that read returns.
@@ -105,4 +106,38 @@ func TestRunGoesOnIfItsOutputCannotBeSaved(t *testing.T) {
 			w.t.Errorf("%d saves were tried in 30 minutes", got)
 		}
 	})
+}
+
+func TestRunThatWaitsForARetryShowsItsOutput(t *testing.T) {
+	inWorld(t, func(w *world) {
+		stop := w.serve("a", Job{Retries: 1, RetryDelay: 30 * time.Minute, Run: func(context.Context) error {
+			return hooks.OutputError{Err: errors.New("boom"), Output: strings.Repeat("working\n", 20) + "no disk"}
+		}})
+		w.serve("b", Job{Retries: 1})
+		want := "[… the rest is in the log on a]\n" + strings.Repeat("working\n", 9) + "no disk"
+		w.until("1h10m")
+		stop()
+		w.until("1h15m")
+		if got := w.status().Running.Output; got != want {
+			w.t.Errorf("the output is %q, want %q", got, want)
+		}
+
+		must(w.t, w.client.Pause(w.t.Context(), "job")) // gives up the retry
+		w.until("1h20m")
+		if id := w.idStatus(); id.Failure == nil || id.Failure.Output != want || strings.Contains(string(id.Checkpoint), "output") {
+			w.t.Errorf("the failure is %+v, and the state %s", id.Failure, id.Checkpoint)
+		}
+	})
+}
+
+func TestFullStateMarksTheOutputAndTheErrorsThatItDrops(t *testing.T) {
+	run := entry{Tick: 1, Attempts: 1, Node: "a#1", Outcome: Failed, Error: "boom"}
+	s := &state{Run: new(run), Output: newRunOutput(run, strings.Repeat("working ", 100)), Results: []entry{run, run}}
+	for len(s.Results) == 2 {
+		s.shrink()
+	}
+	const want = "[… the rest is in the log on a]"
+	if status := s.status(); status.Running.Output != want || status.Results[0].Error != want {
+		t.Errorf("the output is %q, and the error %q", status.Running.Output, status.Results[0].Error)
+	}
 }

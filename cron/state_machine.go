@@ -405,6 +405,7 @@ func (m *stateMachine) endAttempt(now time.Time, run *entry, end attemptEnd) {
 	m.log.Warn("run did not succeed; it will be tried again", append(m.attrsOf(run), "pause", pause)...)
 	if run == m.Run {
 		m.RetryAt = milliOf(now.Add(pause))
+		m.Output = cmp.Or(m.Output, newRunOutput(*run, run.evidence.Output))
 	}
 }
 
@@ -451,6 +452,7 @@ func (m *stateMachine) closeRun(run *entry) {
 		m.record(run.asMissed())
 		m.notRun = append(m.notRun, run.asMissed())
 	} else {
+		m.finishOutput(run) // it may have waited for a retry
 		m.logResult(run)
 		m.record(*run)
 		m.noteEnd(*run, false)

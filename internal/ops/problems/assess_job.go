@@ -84,7 +84,7 @@ func JobProblems(id highlander.IDStatus, job cron.Status, now time.Time) []Probl
 	}
 	if attempt := job.Running; attempt != nil && attempt.Outcome.IsFailure() && attempt.Attempts > 0 {
 		detail := fmt.Sprintf("on %s, and will be tried again: %s", Host(attempt.Node), attempt.Error)
-		add(Problem{Kind: Unsteady, Since: endOf(*attempt), isEvent: true, Detail: detail})
+		add(Problem{Kind: Unsteady, Since: endOf(*attempt), isEvent: true, Detail: detail, Output: attempt.Output})
 	}
 	if job.Paused {
 		add(pausedJob(job))
@@ -217,9 +217,6 @@ func failedRun(id highlander.IDStatus, run cron.Result) Problem {
 		}
 		if run.Outcome != cron.Failed {
 			p.Detail += fmt.Sprintf(" (%s)", run.Outcome)
-		}
-		if run.Error == "" {
-			return p
 		}
 		return withError(p, &highlander.Failure{Error: run.Error, Output: run.Output})
 	}

@@ -152,7 +152,7 @@ func TestProblemOfAnID(t *testing.T) {
 		},
 		"a success that is older than a failure": {
 			job(`"results":[{"t":@-3,"o":"succeeded","a":1,"d":170000},{"t":@-1,"o":"failed","n":"b#1","a":1}]`),
-			"last run failed at 2027-03-01 03:11:00 UTC, on b",
+			"last run failed at 2027-03-01 03:11:00 UTC, on b: [… the rest is in the log on b]",
 		},
 		"a success after a failure under a fast clock": {
 			job(`"results":[{"t":@-1,"o":"succeeded","a":1},{"t":@60,"o":"failed","n":"b#1","a":1}]`),

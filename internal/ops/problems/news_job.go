@@ -54,7 +54,7 @@ func JobChanges(id string, job cron.Status, lastFailure *highlander.Failure) []C
 			changes[len(changes)-1].job = jobFailedAgain
 		default:
 			inSeries = true
-			add(id, endOf(run), Details{job: jobFailed, From: run.Node, Cause: cmp.Or(run.Error, string(run.Outcome))})
+			add(id, endOf(run), Details{job: jobFailed, From: run.Node, Cause: run.Error})
 		}
 	}
 	// Add a failed run that is too old to be in job.Results. The last failure can also be a missed tick.

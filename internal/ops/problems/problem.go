@@ -106,7 +106,7 @@ type Problem struct {
 	Since    time.Time `json:"since,omitzero"`
 	Tick     time.Time `json:"tick,omitzero"` // the tick of one job that has failed, or the first that it has missed
 	Detail   string    `json:"detail,omitempty"`
-	Output   string    `json:"output,omitempty"` // the last lines of output of the run that has failed, hangs or is slow
+	Output   string    `json:"output,omitempty"` // the last lines of output of the run or attempt that has failed, hangs or is slow
 
 	cronline.Source // set if the subject is one line of a crontab
 

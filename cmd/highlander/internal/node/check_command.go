@@ -118,5 +118,5 @@ const maxCheckLine = 256
 // line is shortened, because the secrets in a URL are recognized by the text that precedes them.
 func lastLineOf(output string) string {
 	text := strings.TrimSpace(strings.ToValidUTF8(output, ""))
-	return safeerr.Tail(safeerr.ForStorage(text), 1, maxCheckLine)
+	return safeerr.LastLine(safeerr.ForStorage(text), maxCheckLine)
 }

@@ -3,11 +3,13 @@ package pool
 import (
 	"bytes"
 	"io"
+	"math"
 	"slices"
 	"strings"
 	"sync"
 	"unicode"
 
+	"highlander/internal/base/safeerr"
 	"highlander/internal/hooks"
 )
 
@@ -53,20 +55,16 @@ func (t *Tail) String() string {
 		return stdout + stderr
 	}
 
-	first, last := nonBlankLines(stdout), nonBlankLines(stderr)
-	room := hooks.MaxOutputLines - min(len(first), minStdoutLines)
-	return strings.Join(append(first, last[max(0, len(last)-room):]...), "\n")
-}
-
-func nonBlankLines(text string) []string {
-	lines := strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' })
-	return slices.DeleteFunc(lines, func(line string) bool { return strings.TrimSpace(line) == "" })
+	first := safeerr.Tail(stdout, hooks.MaxOutputLines, math.MaxInt)
+	room := hooks.MaxOutputLines - min(strings.Count(first, "\n")+1, minStdoutLines)
+	return first + "\n" + safeerr.Tail(stderr, room, math.MaxInt)
 }
 
 // streamTail keeps the last tailSize bytes of one pipe, with stack traces shortened. A block is a
 // series of lines that are indented or begin with "#", as the lines of a stack trace do. Only the first
 // and the last line of a block are kept, because many runtimes print the cause of a failure before the
-// trace. Blocks are shortened as the lines arrive, because a trace may be longer than tailSize.
+// trace. Blocks are shortened as the lines arrive, because a trace may be longer than tailSize. Each
+// omission is marked with [safeerr.Cut].
 type streamTail struct {
 	verbatim bool // keep the last bytes unchanged, without shortening stack traces
 
@@ -75,7 +73,7 @@ type streamTail struct {
 	// The kept output is the concatenation of these three fields. committed has the complete lines that
 	// later lines cannot replace.
 	committed []byte
-	blockEnd  []byte // the latest line with text of the current stack trace, except its first line
+	blockEnd  []byte // the latest line with text of the current stack trace, except its first line, after any cutLine
 	line      []byte // the current line, which has no newline yet
 
 	isInBlock bool // isBlockLine is true of the last complete line
@@ -105,9 +103,19 @@ func (t *streamTail) endLine() {
 		t.committed = appendToTail(appendToTail(t.committed, t.blockEnd), t.line)
 		t.blockEnd = t.blockEnd[:0]
 	case hasText(t.line):
-		t.blockEnd = append(t.blockEnd[:0], t.line...)
+		t.blockEnd = t.nextBlockEnd()
 	}
 	t.line = t.line[:0]
+}
+
+const cutLine = safeerr.Cut + "\n"
+
+// nextBlockEnd returns what replaces blockEnd if the current line continues the stack trace.
+func (t *streamTail) nextBlockEnd() []byte {
+	if len(t.blockEnd) == 0 {
+		return slices.Clone(t.line)
+	}
+	return append([]byte(cutLine), t.line...)
 }
 
 // isBlockLine reports whether a line is indented, begins with "#" or is a Ruby frame, ignoring colour codes at
@@ -156,8 +164,12 @@ func (t *streamTail) reset() {
 func (t *streamTail) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if isBlockLine(t.line) && hasText(t.line) { // the unfinished line continues a stack trace, so it replaces blockEnd
-		return string(lastBytes(slices.Concat(t.committed, t.line)))
+	kept := slices.Concat(t.committed, t.blockEnd, t.line)
+	if isBlockLine(t.line) && hasText(t.line) { // the unfinished line continues a stack trace
+		kept = slices.Concat(t.committed, t.nextBlockEnd())
 	}
-	return string(lastBytes(slices.Concat(t.committed, t.blockEnd, t.line)))
+	if len(kept) >= tailSize && !t.verbatim {
+		return cutLine + string(lastBytes(kept))
+	}
+	return string(lastBytes(kept))
 }

@@ -16,11 +16,13 @@ func TestTailHasTheEndOfBothStreams(t *testing.T) {
 	t.Parallel()
 	outs, errs := strings.Repeat("o\n", tailSize), strings.Repeat("e\n\n", tailSize)
 	for _, test := range []struct{ stdout, stderr, want string }{
-		{outs, "", "o o o o o o o o o o"},
-		{"", errs, "e e e e e e e e e e"},
-		{outs, "why", "o o o o o o o o o why"},
-		{"why", errs, "why e e e e e e e e e"},
-		{outs + "O", errs + "E", "o o O e e e e e e E"},
+		{outs, "", "[…] o o o o o o o o o o"},
+		{"", errs, "[…] e e e e e e e e e e"},
+		{outs, "why", "[…] o o o o o o o o o why"},
+		{"1\n2", "why", "1 2 why"},
+		{strings.Repeat("\n", 2*tailSize) + "end", "", "[…] end"},
+		{"why", errs, "why […] e e e e e e e e e"},
+		{outs + "O", errs + "E", "[…] o o O […] e e e e e e E"},
 	} {
 		var tail Tail
 		stdout, stderr := tail.writers()
@@ -35,13 +37,13 @@ func TestTailHasTheEndOfBothStreams(t *testing.T) {
 func TestTailKeepsTheFirstAndTheLastLineOfABlock(t *testing.T) {
 	t.Parallel()
 	for output, want := range map[string]string{
-		"why\n 1\n\t2\n#3\n 4\nend\n":    "why\n 1\n 4\nend\n",
-		" 1\n 2\n 3\n":                   " 1\n 3\n",
-		" 1\n 2\n why\n ^^^\n":           " 1\n why\n",
-		" 1\n 2\n 3":                     " 1\n 3",
+		"why\n 1\n\t2\n#3\n 4\nend\n":    "why\n 1\n[…]\n 4\nend\n",
+		" 1\n 2\n 3\n":                   " 1\n[…]\n 3\n",
+		" 1\n 2\n why\n ^^^\n":           " 1\n[…]\n why\n",
+		" 1\n 2\n 3":                     " 1\n[…]\n 3",
 		" 1\n 2\nend":                    " 1\n 2\nend",
 		" 1\n\n why\n \r\n 2\n":          " 1\n\n why\n \r\n 2\n",
-		" 1\r\n\x1b[90m 2\x1b[m\r\n 3\n": " 1\r\n 3\n",
+		" 1\r\n\x1b[90m 2\x1b[m\r\n 3\n": " 1\r\n[…]\n 3\n",
 	} {
 		var tail streamTail
 		_, err := io.Copy(&tail, iotest.OneByteReader(strings.NewReader(output)))
