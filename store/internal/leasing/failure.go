@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 
 	"highlander"
+	"highlander/internal/base/safeerr"
 )
 
 // failure is a [highlander.Failure] as JSON text, or "" for none. Keeping it as text avoids parsing it until
@@ -37,12 +38,14 @@ func (f failure) updated(condition highlander.Condition) failure {
 	return failure(encodeJSON(condition.Failure))
 }
 
-// withoutOutput returns the failure without the child's captured output, to save space in the record.
+// withoutOutput returns the failure with a mark in place of the child's output, to save space in the record.
 func (f failure) withoutOutput() failure {
 	parsed := f.parse()
 	if parsed == nil {
 		return ""
 	}
-	parsed.Output = ""
+	if parsed.Output != "" {
+		parsed.Output = safeerr.NameLog(safeerr.Cut, parsed.Node)
+	}
 	return failure(encodeJSON(parsed))
 }
