@@ -72,3 +72,13 @@ func TestStateOfTheClusterExplainsItsIDs(t *testing.T) {
 		}
 	}
 }
+
+func TestIDIsNotOfferedToBeForgottenWhileItsNodeReturnsFromAnOutage(t *testing.T) {
+	id := highlander.IDStatus{ID: "x", State: highlander.IDVacant, History: []highlander.LeaseEnd{ended(-1, "a#1", "disconnected")}}
+	for member, want := range map[string]string{"a#1": "", "a#2": "highlander forget x"} {
+		p, _ := Assess(highlander.Report{Members: []highlander.Member{{Node: member}}, IDs: []highlander.IDStatus{id}}, night).ProblemOf("x")
+		if got := p.ForgetCommand(); got != want {
+			t.Errorf("with the node %s, the command is %q, want %q", member, got, want)
+		}
+	}
+}
