@@ -28,7 +28,8 @@ const (
 )
 
 // Inspect implements [highlander.Inspector]. If a node seems to have missed its renewals, Inspect
-// watches that node for up to 3.5 s, because the node may only have a clock that is behind.
+// watches that node for up to 3.5 s, because the node may only have a clock that is behind, or be
+// about to reconnect after an outage of the server.
 //
 // If all nodes have missed their renewals, Inspect tries a write that changes nothing, to find out
 // whether the nodes are dead or the server refuses writes. Inspect also works without permission to
@@ -122,11 +123,17 @@ func (c *Cluster) testWrite(ctx context.Context) error {
 		}
 		err = fmt.Errorf("a write %w after %v", context.DeadlineExceeded, timeout)
 	}
-	return c.call(func() {
-		if err != nil { // the nodes' renewals were late already when the server answered this node's read
+	closed := c.call(func() {
+		if err == nil {
+			c.node.HandleTestWrite()
+		} else { // the nodes' renewals were late already when the server answered this node's read
 			err = c.diagnosis.explain(err, 0, c.now())
 		}
 		c.lastWrite = newWriteResult(err, c.now())
 		c.lastWrite.Denied = denied
 	})
+	if closed != nil || err != nil {
+		return closed
+	}
+	return c.probeSessions(ctx)
 }

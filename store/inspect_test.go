@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"highlander"
+	"highlander/internal/base/retry"
 	"highlander/store"
+	"highlander/store/storetest"
 )
 
 // inspect asks a node that has just started, as highlander status does.
@@ -216,6 +219,92 @@ func TestOverlappingMessagesAreNotRepeated(t *testing.T) {
 		senders.Wait()
 		if len(messages) > 2 {
 			b.Errorf("%d messages have arrived", len(messages))
+		}
+	})
+}
+
+// silentNodes returns the nodes that a report shows as silent.
+func silentNodes(report highlander.Report) (nodes []string) {
+	for _, m := range report.Members {
+		if !m.SilentSince.IsZero() {
+			nodes = append(nodes, m.Node)
+		}
+	}
+	return nodes
+}
+
+func TestServerThatHangsMakesNoNodeSilent(t *testing.T) {
+	for _, count := range []int{1, 3} {
+		for hang := 3500 * time.Millisecond; hang < 20*time.Second; hang += 1300 * time.Millisecond {
+			t.Run(fmt.Sprint(count, " nodes for ", hang), func(t *testing.T) {
+				inBubble(t, func(b *bubble) { b.hangWhileInspected(count, hang) })
+			})
+		}
+	}
+}
+
+// hangWhileInspected hangs the server, and lets the nodes return one by one. A page and the first node
+// inspect the cluster all the time.
+func (b *bubble) hangWhileInspected(count int, hang time.Duration) {
+	var clients []*storetest.Client
+	var nodes []*store.Cluster
+	for i := range count {
+		clients = append(clients, b.server.Open())
+		nodes = append(nodes, b.nodeWith(fmt.Sprint("web", i), clients[i]))
+		lease := b.acquire(nodes[i], fmt.Sprint("id", i))
+		if i == 2 { // a standby renews less often
+			b.release(lease, highlander.Condition{})
+		}
+	}
+
+	ctx, cancel := context.WithCancel(b.Context())
+	var inspecting sync.WaitGroup
+	for _, viewer := range []*store.Cluster{b.node("page"), nodes[0]} {
+		inspecting.Go(func() {
+			for ok := true; ok; ok = retry.Sleep(ctx, 100*time.Millisecond) {
+				report, err := viewer.Inspect(ctx)
+				if silent := silentNodes(report); err == nil && report.Pause.Cause == "" && len(silent) > 0 {
+					b.Errorf("%s shows %v as silent at %v", viewer.Node(), silent, time.Now())
+					return
+				}
+			}
+		})
+	}
+
+	time.Sleep(10 * time.Second)
+	resumes := []func(){b.server.Hang()}
+	for _, client := range clients {
+		resumes = append(resumes, client.CutSend())
+	}
+	time.Sleep(hang)
+	for _, resume := range resumes {
+		resume()
+		time.Sleep(300 * time.Millisecond)
+	}
+	time.Sleep(10 * time.Second)
+	cancel()
+	inspecting.Wait()
+}
+
+func TestNodeThatDiesWhileTheServerHangsIsSilent(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		client, page := b.server.Open(), b.node("page")
+		alive, dead := b.node("alive"), b.nodeWith("dead", client)
+		b.acquire(alive, "x")
+		b.acquire(dead, "y")
+		if _, err := page.Inspect(b.Context()); err != nil {
+			b.Fatal(err)
+		}
+		client.CutSend()
+		resume := b.server.Hang()
+		time.Sleep(8 * time.Second)
+		resume()
+		time.Sleep(100 * time.Millisecond)
+
+		began := time.Now()
+		report, err := page.Inspect(b.Context())
+		if silent := silentNodes(report); err != nil || !slices.Equal(silent, []string{dead.Node()}) || time.Since(began) > 4*time.Second {
+			b.Errorf("after %v, the silent nodes are %v (error: %v)", time.Since(began), silent, err)
 		}
 	})
 }

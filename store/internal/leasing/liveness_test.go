@@ -25,6 +25,7 @@ func TestNewHolderIsSilentAsSoonAsAnOldOne(t *testing.T) {
 	s, a, _ := beginWithTTL(t, ttl)
 	a.frozen = true
 	s.advance(missedRenewals*DefaultRenewInterval(ttl) + time.Second)
+	s.start("c").wants() // its first renewal shows that the server works
 	if m := s.inspect().Members[0]; m.SilentSince.IsZero() {
 		t.Errorf("the holder is %+v", m)
 	}
