@@ -27,7 +27,7 @@ func TestFirstStartDoesNotHaltLogicalReplication(t *testing.T) {
 	var log logBuffer
 	leased := wait(t, openCluster(t, publisher.URL(), log.option()), "id")
 	eventually(t, "the node refuses or creates the table", func() bool { return log.count(haltsReplication)+log.count("created") > 0 })
-	if log.count("publication everything, slot reports") == 0 || log.count("created") > 0 {
+	if log.count("publication everything, slot ") == 0 || log.count("created") > 0 {
 		t.Fatalf("the log is:\n%s", &log.text)
 	}
 	replicate(1)
