@@ -49,6 +49,14 @@ func (m *message) assess(sightings map[string]sighting, v View) {
 	case m.Severity == problems.OK && slices.ContainsFunc(m.IDs, func(r *row) bool { return r.State == "" }):
 		m.Headline = "Every id has a holder." // the source does not say whether the children fail
 	}
+
+	worst := assessment.Worst()
+	if len(doubled) > 0 {
+		worst = doubled[0]
+	}
+	for _, r := range m.IDs {
+		r.InHeadline = r.Problem == worst.Kind && (r.ID == worst.Subject || worst.Count > 1)
+	}
 }
 
 // statusToAssess returns the status of the id with the holder that the page shows. For an id that

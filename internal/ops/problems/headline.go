@@ -17,7 +17,7 @@ func (a Assessment) Headline() string {
 		return "All work is being done."
 	}
 
-	worst := a.worst()
+	worst := a.Worst()
 	others := -worst.Count
 	for _, p := range a.Problems {
 		if p.Severity == worst.Severity {
@@ -34,9 +34,12 @@ func (a Assessment) Headline() string {
 	return fmt.Sprintf("%s (%s).", worst.verdict(), which)
 }
 
-// worst returns the problem that the headline names. It prefers any other error to a failed reload of a
-// crontab, because a failed reload stops no work.
-func (a Assessment) worst() Problem {
+// Worst returns the problem that the headline names, if any. It prefers any other error to a failed reload
+// of a crontab, because a failed reload stops no work.
+func (a Assessment) Worst() Problem {
+	if len(a.Problems) == 0 {
+		return Problem{}
+	}
 	for _, p := range a.Problems {
 		if p.Severity == Error && !p.isFailedReload {
 			return p
