@@ -5,11 +5,20 @@ import { urlOf } from "./state.js";
 import { tokenHeaders } from "./token.js";
 
 const noticeMs = 15_000;
+const noticeClearance = 160; // pixels, for the head of a row and its buttons
 const opened = new Set();  // keys of what the user has opened
 const pending = new Set(); // requests that the server has not answered yet
 let noticeTimer;
 
 export const isOpen = (key) => opened.has(key);
+
+// openKeys returns the keys in the order in which they were opened.
+export const openKeys = () => [...opened];
+
+export function setOpen(key, open) {
+  opened.delete(key);
+  if (open) opened.add(key);
+}
 
 // toggleButton returns a button that opens and closes something.
 export function toggleButton(key, text, label) {
@@ -27,25 +36,26 @@ export function shorten(key, items, limit, drawItem) {
 
 // requestButton returns a button that posts request.values to request.url. The user has to confirm
 // request.question first, and is told request.done afterwards; both are optional.
-export function requestButton(text, subject, request) {
+export function requestButton(text, subject, { question, ...request }) {
   const encoded = JSON.stringify(request);
-  return make("button", { "data-request": encoded, "aria-label": `${text} ${subject}`, "aria-disabled": pending.has(encoded) }, text);
+  return make("button", { "data-request": encoded, "data-question": question, "aria-label": `${text} ${subject}`, "aria-disabled": pending.has(encoded) }, text);
 }
 
 // handleClicks makes all buttons work. It calls redraw when one of them has changed.
 export function handleClicks(redraw) {
   document.addEventListener("click", async (event) => {
-    const { toggle, request } = event.target.closest("[data-toggle], [data-request]")?.dataset ?? {};
+    if (event.detail > 1) return; // the first click of a double click may have put another button there
+    const { toggle, request, question } = event.target.closest("[data-toggle], [data-request]")?.dataset ?? {};
     if (toggle) {
-      if (!opened.delete(toggle)) opened.add(toggle);
+      setOpen(toggle, !isOpen(toggle));
       redraw();
     } else if (request && !pending.has(request)) {
-      const { question, ...rest } = JSON.parse(request);
+      event.target.focus(); // Safari does not
       if (question && !confirm(visible(question))) return;
 
       pending.add(request);
       redraw();
-      await post(rest);
+      await post(JSON.parse(request));
       pending.delete(request);
       redraw();
     }
@@ -63,9 +73,21 @@ async function post({ url, values, done }) {
   }
 }
 
-function notify(kind, text) {
+export function notify(kind, text) {
   $("notice").className = kind;
   update($("notice"), text);
+  placeNotice();
   clearTimeout(noticeTimer);
-  noticeTimer = setTimeout(() => update($("notice")), noticeMs);
+  noticeTimer = setTimeout(() => $("notice").matches(":hover") || update($("notice")), noticeMs);
 }
+
+// placeNotice moves the notice to the top of the window while it would cover the focus.
+function placeNotice() {
+  const belowFocus = innerHeight - document.activeElement.getBoundingClientRect().top;
+  $("notice").classList.toggle("top", belowFocus > 0 && belowFocus < $("notice").offsetHeight + noticeClearance);
+}
+
+addEventListener("focusin", placeNotice);
+addEventListener("scroll", placeNotice);
+$("notice").addEventListener("mousedown", (event) => event.preventDefault()); // leaves the focus where it is
+$("notice").addEventListener("click", () => update($("notice")));

@@ -33,13 +33,14 @@ export function update(parent, ...children) {
   const wanted = nodesOf(children).map((fresh) => reuse(unused.get(keyOf(fresh))?.shift(), fresh));
   for (const node of [...unused.values()].flat()) node.remove();
   wanted.forEach((node, i) => {
+    if (parent.childNodes[i + 1] === node) parent.childNodes[i].remove(); // it moves down, rather than all others up
     if (parent.childNodes[i] !== node) parent.insertBefore(node, parent.childNodes[i] ?? null);
   });
 }
 
 function reuse(old, fresh) {
   if (!old) return fresh;
-  if (old.isEqualNode(fresh)) return old;
+  if (old === fresh || old.isEqualNode(fresh)) return old;
   if (old instanceof Text) {
     old.data = fresh.data;
     return old;

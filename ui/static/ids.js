@@ -1,66 +1,28 @@
-// The list of jobs and workers: see type row in message.go.
+// One job or worker in the list: see type row in message.go.
 
 import { isOpen, requestButton, toggleButton } from "./buttons.js";
-import { $, make, table, update, updateList } from "./dom.js";
-import { clock, colourOf, duration, hostOf, nameAmong, since } from "./format.js";
-import { drawMarks, drawNext, drawResults, drawSchedule, drawSource, drawTicks, jobButtons, pauseButton } from "./job.js";
+import { make, table } from "./dom.js";
+import { clock, colourOf, hostOf, nameAmong, since } from "./format.js";
+import { drawMarks, drawNext, drawResults, drawSchedule, drawSource, drawTicks, jobButtons, jobStateOf, pauseButton } from "./job.js";
 import { holdersOf, state } from "./state.js";
-import { drawLastGap, drawTimeline, windowOf } from "./timeline.js";
+import { drawLastGap, drawTimeline } from "./timeline.js";
 
-const shownIDs = 200; // more are found by searching
-const searchFrom = 10;
+const namedRuns = 5; // in the question before a move; more are counted
 
 export const classOf = { error: "bad", warning: "warn", ok: "good" };
 
-// hasCard reports whether an id has a problem of its own. What all jobs of a crontab have in common
-// is shown once, above them.
-function hasCard({ problem, job }) {
-  const isCommon = (job && problem === "no standby") || (job?.paused_by_crontab && problem === "paused");
-  return Boolean(problem) && !isCommon;
+export const keyOf = (row) => "id " + row.id;
+
+export function classesOf(row, isCard, isJoined) {
+  return ["id", classOf[row.severity], isCard ? "card" : "row", row.crontab && "crontab", isOpen(keyOf(row)) && "open", isJoined && "joined"].filter(Boolean).join(" ");
 }
 
-// rankOf orders the list: errors, warnings, workers, single jobs, and named crontabs.
-function rankOf(row) {
-  if (hasCard(row)) return row.severity === "error" ? 0 : 1;
-  if (crontabOf(row)) return 4;
-  return row.job ? 3 : 2;
-}
+// drawID shows an id as one row, or as a card. A click on its head opens the details.
+export function drawID(row, isCard, classes, period) {
+  const key = keyOf(row), open = isOpen(key);
+  const name = make("h3", { title: row.id }, toggleButton(key, make("b", {}, row.id), `details of ${row.id}`), " ", isCard && row.job && row.problem && drawBadge(row));
 
-const crontabOf = (row) => (row.crontab ? row.id : row.job?.crontab);
-
-// isSameTable reports whether two adjacent ids are rows of one table. Each named crontab has its own.
-const isSameTable = (a, b) => !hasCard(a) && !hasCard(b) && crontabOf(a) === crontabOf(b);
-
-// compareNames sorts by id, but keeps the lines of a crontab in the order of their file.
-function compareNames(a, b) {
-  const nameOf = (row) => (row.job?.line ? (row.job.crontab ?? "") : row.id);
-  const fileOf = (row) => row.job?.file ?? "";
-  if (nameOf(a) !== nameOf(b)) return nameOf(a) < nameOf(b) ? -1 : 1;
-  if (fileOf(a) !== fileOf(b)) return fileOf(a) < fileOf(b) ? -1 : 1;
-  return (a.job?.line ?? 0) - (b.job?.line ?? 0);
-}
-
-export function drawIDs() {
-  const wanted = $("search").value.trim().toLowerCase();
-  $("search").hidden = state.ids.length <= searchFrom && !wanted;
-
-  const isWanted = (row) => [row.id, row.job?.file, row.job?.command].some((text) => text?.toLowerCase().includes(wanted));
-  const found = state.ids.filter(isWanted).sort((a, b) => rankOf(a) - rankOf(b) || compareNames(a, b));
-  const shown = found.slice(0, shownIDs), withTimeline = shown.filter((row) => !row.job), period = windowOf(withTimeline);
-  updateList($("ids"), shown.map((row, i) => drawID(row, period, i > 0 && isSameTable(shown[i - 1], row))));
-  update($("window"), withTimeline.length > 0 && "bars: holders of the last " + duration(period.end - period.begin));
-
-  if (found.length > shownIDs) update($("more"), `and ${(found.length - shownIDs).toLocaleString()} more; search for them`);
-  else update($("more"), found.length === 0 && (wanted ? "No id matches." : "No id is known."));
-}
-
-// drawID shows an id as one row, or as a card if it has a problem. A click on its head opens the details.
-function drawID(row, period, isJoined) {
-  const key = "id " + row.id, open = isOpen(key), isCard = hasCard(row);
-  const classes = ["id", classOf[row.severity], isCard ? "card" : "row", row.crontab && "crontab", open && "open", isJoined && "joined"];
-  const name = make("h3", { title: row.id }, toggleButton(key, make("b", {}, row.id), `details of ${row.id}`), " ", isCard && row.job && drawBadge(row));
-
-  return make("li", { class: classes.filter(Boolean).join(" "), "data-key": key },
+  return make("li", { class: classes, "data-key": key },
     make("div", { class: "head", "data-toggle": key }, name, row.job ? jobCells(row, isCard) : holderCells(row, period)),
     (isCard || open) && make("div", { class: "body" },
       make("div", {}, row.job && drawSource(row.job), drawTrouble(row, open)),
@@ -85,11 +47,19 @@ function buttonsOf(row) {
   const canControl = state.job_control && holdersOf(row).length > 0;
   const canMove = state.moves && row.next && !row.job?.crontab;
   return [
-    canMove && requestButton("move", row.id, { url: "api/move", values: { id: row.id, to: "" } }),
     canControl && row.crontab && pauseButton(row.id, row.crontab.paused),
     canControl && row.job && jobButtons(row),
+    canMove && moveButton(row),
     state.forgets && row.forget_command && forgetButton(row.id),
   ].flat();
+}
+
+function moveButton(row) {
+  const { id, next } = row, to = nameIn(row, next);
+  const runs = state.ids.filter((other) => other.job?.running && (other.id === id || other.job.crontab === id)).map((other) => other.id);
+  const names = runs.slice(0, namedRuns).join(", ") + (runs.length > namedRuns ? ` and ${runs.length - namedRuns} more` : "");
+  const question = `Move ${id} to ${to}?` + (names && ` This may interrupt the run of ${names}.`);
+  return requestButton("move", id, { url: "api/move", values: { id, to: next }, done: `${id} was told to move to ${to}.`, question });
 }
 
 function forgetButton(id) {
@@ -104,12 +74,17 @@ function drawDetails(row, period) {
     row.history && table(["lease ended", "host", "reason"], row.history.map((end) => [clock(end.time), hostOf(end.node), end.reason])));
 }
 
+// stateOf says what an id is doing, apart from its problem.
+export function stateOf(row) {
+  if (row.state === "finished") return "finished";
+  if (holdersOf(row).length === 0) return "not held"; // without a problem, a job that leaves or follows its crontab
+  if (row.job) return jobStateOf(row);
+  return row.crontab ? "crontab" : "running";
+}
+
 function drawBadge(row) {
-  const badge = (kind, text) => make("span", { class: "badge " + kind }, text);
-  if (row.problem) return badge(classOf[row.severity], row.problem);
-  if (row.state === "finished") return badge("good", "finished");
-  if (holdersOf(row).length === 0) return badge("", "not held"); // a job that leaves or follows its crontab
-  return badge("good", row.crontab ? "crontab" : "running");
+  const text = row.problem ?? stateOf(row), kind = classOf[row.severity] ?? (text === "not held" ? "" : "good");
+  return make("span", { class: "badge " + kind }, text);
 }
 
 // drawTrouble shows the problem of an id with its last lines, and the last failure. A failure from
@@ -122,6 +97,7 @@ function drawTrouble(row, open) {
 
   return make("div", { class: "trouble" },
     make("p", { class: "problem" }, start && ["Since ", clock(start), ` (${since(start)})`, text && ", "], text),
+    row.job_error && !detail.includes(row.job_error) && make("p", { class: "problem" }, row.job_error),
     !state.forgets && row.forget_command && make("p", { class: "note" }, "If it was renamed or retired, run: ", make("code", {}, row.forget_command)),
     isCause ? drawOutput(failure.output, errorOf(failure)) : drawOutput(row.problem_output),
     showsOtherFailure && [drawLastFailure(failure), drawOutput(failure.output, errorOf(failure))]);

@@ -45,6 +45,12 @@ function nextText(job) {
   return wait > 0 ? "in " + duration(wait) : "due";
 }
 
+// jobStateOf returns the words by which a search finds what a job is doing.
+export function jobStateOf(row) {
+  const { job } = row;
+  return [job.running && resultsOf(row)[0].outcome, job.queued && "queued", job.paused && "paused", row.job_failing && "failed"].filter(Boolean).join(" ");
+}
+
 // drawNext shows that a job is running, or else when it runs next.
 export function drawNext(row) {
   const { job } = row, [newest] = resultsOf(row);
@@ -92,14 +98,16 @@ const actionButton = (id, text, action, done, question) => requestButton(text, i
 // pauseButton pauses or resumes a job, or a whole crontab.
 export const pauseButton = (id, paused) => (paused ? actionButton(id, "resume", "resume", "is resumed") : actionButton(id, "pause", "pause", "is paused"));
 
+const resumeCrontabButton = (name) => actionButton(name, "resume crontab", "resume", "is resumed", `Resume the whole crontab ${name}?`);
+
 // jobButtons returns the buttons that apply to a job. Those that come and go with its runs are last
 // and ask first, because they may change under the pointer.
 export function jobButtons({ id, job, job_failing: isFailing }) {
   const canStart = !job.running || job.earlier; // earlier runs show that runs may overlap
   return [
-    !job.paused_by_crontab && pauseButton(id, job.paused),
-    isFailing && actionButton(id, "acknowledge", "reset", "is acknowledged", `Acknowledge the failure of ${id}? This starts no run.`),
+    job.paused_by_crontab ? resumeCrontabButton(job.crontab) : pauseButton(id, job.paused),
     canStart && actionButton(id, "run now", "trigger", "was triggered", `Run ${id} now?`),
     job.running && actionButton(id, "stop", "stop", "was told to stop", `Stop the runs of ${id} that are going?`),
+    isFailing && actionButton(id, "acknowledge", "reset", "is acknowledged", `Acknowledge the failure of ${id}? This starts no run.`),
   ];
 }

@@ -1,11 +1,14 @@
 // Asks the server again and again, and draws its answer. The server decides what is a problem.
 
+import { readAddress, revealLinkedID, writeAddress } from "./address.js";
 import { handleClicks, shorten } from "./buttons.js";
 import { $, make, update, visible } from "./dom.js";
 import { clock, shortenNodes } from "./format.js";
 import { drawHosts } from "./hosts.js";
-import { classOf, drawIDs } from "./ids.js";
+import { classOf } from "./ids.js";
+import { drawIDs, startSearch } from "./list.js";
 import { setState, state, urlOf } from "./state.js";
+import { keepSteady } from "./steady.js";
 import { drawToken, tokenHeaders } from "./token.js";
 
 const shownLines = 6;     // of problems and of news, until the list is opened
@@ -48,6 +51,11 @@ async function ask() {
 }
 
 function draw() {
+  keepSteady(drawAll);
+  revealLinkedID();
+}
+
+function drawAll() {
   drawHeadline(silence ?? state);
   drawToken(state.token);
   // A problem of one id is shown with that id.
@@ -76,6 +84,20 @@ function drawProblem(problem) {
 
 const drawNews = (news) => make("li", {}, clock(news.time), make("span", { class: news.bad ? "bad" : undefined }, shortenNodes(news.text)));
 
-handleClicks(draw);
-$("search").addEventListener("input", drawIDs);
+handleClicks(() => {
+  writeAddress();
+  draw();
+});
+$("search").addEventListener("input", () => {
+  startSearch();
+  writeAddress();
+  drawIDs();
+  draw(); // for the rows that have only now come into the window
+});
+addEventListener("hashchange", () => {
+  readAddress();
+  if (state.seen) draw();
+});
+addEventListener("scrollend", () => state.seen && draw()); // see drawRows
+readAddress();
 follow();

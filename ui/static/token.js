@@ -29,7 +29,7 @@ function useToken(text) {
 function takeFromAddress() {
   const [, text] = location.hash.match(/^#token=(.*)/) ?? [];
   useToken(text);
-  if (text !== undefined) history.replaceState(null, "", location.href.split("#")[0]);
+  if (text !== undefined) history.replaceState(null, "", location.pathname + location.search);
 }
 
 // drawToken says how to see the rest of the page. denial is a pagetoken.Denial.

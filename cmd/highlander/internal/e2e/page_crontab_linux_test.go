@@ -56,7 +56,7 @@ func TestPageShowsACrontabOnOneScreen(t *testing.T) {
 	d := deployOnRedis(t, "")
 	crontab := startShop(t, d, "web-1", "web-2")
 	pageURL := startPage(t, d.url("page"), "--allow-job-control", "--allow-move")
-	must(t, chromedp.Do(page, chromedp.EmulateViewport(1440, 900), chromedp.Navigate(pageURL)))
+	must(t, chromedp.Do(page, chromedp.EmulateViewport(1280, 900), chromedp.Navigate(pageURL)))
 	expectTrue(t, page, "the crontab and 28 ids have a row", `document.querySelectorAll(".row:not(.warn)").length === 29`)
 	expectTrue(t, page, "no job names a host", `document.querySelectorAll(".holder").length === 4`)
 	expectTrue(t, page, "no button is shown unasked", `!document.querySelector("[data-request]")`)
@@ -82,12 +82,12 @@ func TestPageShowsACrontabOnOneScreen(t *testing.T) {
 	}
 
 	// A row that the keyboard has opened keeps the focus while it becomes a card, and a row again.
-	const hasFocus = `document.activeElement.ariaLabel === "details of shop/payout" && document.activeElement.ariaExpanded === "true"`
+	const hasFocus = `document.activeElement.matches('.open[data-key$="payout"] button')`
 	ask(t, page, chromedp.Evaluate[bool](`document.querySelector('[aria-label="details of shop/payout"]').focus() ?? true`))
 	must(t, chromedp.Do(page, chromedp.KeyEvent("\r")))
 	expectText(t, page, ".open .ticks", `\(Europe/Berlin\), next tick .*04:00:00 GMT\+[12] \(your time: .*1[12]:00:00 GMT\+9\)`)
 	click(t, page, "run now shop/payout")
-	expectText(t, page, ".card:first-child .failure pre", "502 Bad Gateway")
+	expectText(t, page, ".card.open .failure pre", "502 Bad Gateway")
 	expectTrue(t, page, "the card has the focus", hasFocus)
 	expectTrue(t, page, "every time has a zone", `!/\d\d:\d\d:\d\d(?! (GMT|UTC|[+-]\d))/.test(document.body.innerText)`)
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -36,7 +37,7 @@ func expectText(t *testing.T, page context.Context, selector, pattern string) {
 }
 
 // expectTrue waits until an expression in the page is true.
-func expectTrue(t *testing.T, page context.Context, what, expression string) {
+func expectTrue(t testing.TB, page context.Context, what, expression string) {
 	t.Helper()
 	if _, err := chromedp.Run(page, poll[bool]("() => "+expression)); err != nil {
 		t.Errorf("gave up waiting until %s: %v", what, err)
@@ -61,7 +62,7 @@ func saveScreenshot(t *testing.T, page context.Context, name string) {
 		must(t, os.WriteFile(filepath.Join(*screenshot, name+suffix), ask(t, page, chromedp.CaptureScreenshot()), 0o644))
 	}
 	save("-phone.png", "light", 390, 1400)
-	save(".png", "dark", 1440, 900)
+	save(".png", "dark", 1280, 900)
 }
 
 // reportPage is a browser that shows reports which a test makes up. Its cluster has three hosts with
@@ -72,7 +73,7 @@ type reportPage struct {
 	source  atomic.Pointer[ui.Source]
 }
 
-func openReportPage(t *testing.T) *reportPage {
+func openReportPage(t testing.TB) *reportPage {
 	t.Helper()
 	p := &reportPage{browser: browser(t)}
 	p.show()
@@ -81,11 +82,12 @@ func openReportPage(t *testing.T) *reportPage {
 	return p
 }
 
-// serve starts a server for a page of the reports, until the test ends.
-func (p *reportPage) serve(t *testing.T, options ui.Options) *httptest.Server {
+// serve starts a server for a page of the reports under a path, until the test ends.
+func (p *reportPage) serve(t testing.TB, options ui.Options) *httptest.Server {
 	handler := ui.New(func(ctx context.Context) (ui.View, error) { return (*p.source.Load())(ctx) }, options)
 	t.Cleanup(handler.Close)
-	server := httptest.NewServer(handler)
+	server := httptest.NewServer(http.StripPrefix("/ops", handler))
+	server.URL += "/ops/"
 	t.Cleanup(server.Close)
 	return server
 }
@@ -129,6 +131,9 @@ func TestPageShowsReports(t *testing.T) {
 	t.Run("text stays text", p.testText)
 	t.Run("crontab", p.testCrontab)
 	t.Run("many ids", p.testManyIDs)
+	t.Run("cards", p.testCards)
+	t.Run("links", p.testLinks)
+	t.Run("refresh under the pointer", p.testRefreshUnderThePointer)
 	t.Run("no answer", p.testNoAnswer)
 }
 
@@ -284,7 +289,7 @@ func (p *reportPage) testManyIDs(t *testing.T) {
 
 	expectText(t, page, "#problems", `^10 ids \(tenant-9990, .*: no holder since`)
 	expectText(t, page, "#ids", "^tenant-9990 no holder")
-	expectText(t, page, "#more", "^and 9,800 more")
+	expectText(t, page, "#more", "^show 9,800 more$")
 	expectText(t, page, "#news", "9,990 ids moved from web-1 to web-2 after 41s: web-1 could not reach the server")
 	expectText(t, page, "#hosts", "runs 9,990 ids")
 	saveScreenshot(t, page, "tenants")

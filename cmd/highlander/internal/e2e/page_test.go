@@ -22,7 +22,7 @@ var screenshot = flag.String("screenshot", "", "write pictures of the page into 
 
 // browser opens a real browser; the test is skipped where there is none. The files that use it
 // have a build constraint, so that the quick check need not compile chromedp.
-func browser(t *testing.T, extra ...chromedp.ExecAllocatorOption) context.Context {
+func browser(t testing.TB, extra ...chromedp.ExecAllocatorOption) context.Context {
 	t.Helper()
 	path, err := exec.LookPath("chromium")
 	suite.Need(t, "chromium", err)
@@ -40,7 +40,7 @@ func browser(t *testing.T, extra ...chromedp.ExecAllocatorOption) context.Contex
 	return ctx
 }
 
-func ask[T any](t *testing.T, page context.Context, question chromedp.Action[T]) T {
+func ask[T any](t testing.TB, page context.Context, question chromedp.Action[T]) T {
 	t.Helper()
 	answer, err := chromedp.Run(page, question)
 	must(t, err)
@@ -54,7 +54,7 @@ func poll[T any](function string, args ...any) chromedp.Action[T] {
 
 // click presses the button with a label, and confirms if it asks. A click at coordinates could miss
 // it, since rows change places.
-func click(t *testing.T, page context.Context, label string) {
+func click(t testing.TB, page context.Context, label string) {
 	t.Helper()
 	ask(t, page, poll[bool](`(label) => {
 		window.confirm = () => true;

@@ -53,7 +53,7 @@ func TestOutputCommandsAndButtonsNeedThePagesToken(t *testing.T) {
 	expectWhole := func() {
 		t.Helper()
 		expectText(t, page, ".card.bad pre", "^payroll unset$")
-		expectTrue(t, page, "the token is out of sight", `document.getElementById("token").hidden && !location.href.includes("#")`)
+		expectTrue(t, page, "the token is out of sight", `document.getElementById("token").hidden && !location.href.includes("token")`)
 	}
 
 	must(t, chromedp.Do(page, chromedp.Navigate(address)))
