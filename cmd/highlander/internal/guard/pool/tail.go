@@ -103,19 +103,19 @@ func (t *streamTail) endLine() {
 		t.committed = appendToTail(appendToTail(t.committed, t.blockEnd), t.line)
 		t.blockEnd = t.blockEnd[:0]
 	case hasText(t.line):
-		t.blockEnd = t.nextBlockEnd()
+		t.blockEnd = t.appendNextBlockEnd(t.blockEnd[:0])
 	}
 	t.line = t.line[:0]
 }
 
 const cutLine = safeerr.Cut + "\n"
 
-// nextBlockEnd returns what replaces blockEnd if the current line continues the stack trace.
-func (t *streamTail) nextBlockEnd() []byte {
-	if len(t.blockEnd) == 0 {
-		return slices.Clone(t.line)
+// appendNextBlockEnd appends to dst what replaces blockEnd if the current line continues the stack trace.
+func (t *streamTail) appendNextBlockEnd(dst []byte) []byte {
+	if len(t.blockEnd) > 0 {
+		dst = append(dst, cutLine...)
 	}
-	return append([]byte(cutLine), t.line...)
+	return append(dst, t.line...)
 }
 
 // isBlockLine reports whether a line is indented, begins with "#" or is a Ruby frame, ignoring colour codes at
@@ -166,7 +166,7 @@ func (t *streamTail) String() string {
 	defer t.mu.Unlock()
 	kept := slices.Concat(t.committed, t.blockEnd, t.line)
 	if isBlockLine(t.line) && hasText(t.line) { // the unfinished line continues a stack trace
-		kept = slices.Concat(t.committed, t.nextBlockEnd())
+		kept = t.appendNextBlockEnd(slices.Clone(t.committed))
 	}
 	if len(kept) >= tailSize && !t.verbatim {
 		return cutLine + string(lastBytes(kept))
