@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"highlander/internal/connect/servererr"
+	"github.com/redis/go-redis/v9"
 )
 
 // answerGrace is how long a search waits for the other hosts once it has enough answers.
@@ -18,11 +18,11 @@ var answerGrace = 200 * time.Millisecond
 
 // survey is the result of a search.
 type survey struct {
-	location            // the vote that has won; zero if there is none
-	votes    []location // one for each server that has answered
-	known    []string   // the hosts that have answered or were announced
-	voters   int        // how many Sentinels there are, as far as this node knows
-	isDenied bool       // a host has rejected the password
+	location             // the vote that has won; zero if there is none
+	votes     []location // one for each server that has answered
+	known     []string   // the hosts that have answered or were announced
+	voters    int        // how many Sentinels there are, as far as this node knows
+	isRefused bool       // a host has answered with an error, such as a rejected password
 }
 
 // search asks all known hosts at once, and returns the primary that most of them name: one that
@@ -65,7 +65,9 @@ func (l *locator) search(ctx context.Context, kind searchKind) (survey, error) {
 	for received := 0; received < len(asked); received++ {
 		a := <-answers
 		if a.err != nil {
-			s.isDenied = s.isDenied || servererr.IsDenied(a.err)
+			if _, isReply := errors.AsType[redis.Error](a.err); isReply {
+				s.isRefused = true
+			}
 
 			// A host that cannot be reached says less about what is wrong than one that refuses.
 			if failure == nil || isNetworkError(failure) {
@@ -144,10 +146,10 @@ func (s *survey) isMajority(primary string) bool { return 2*s.votesFor(primary) 
 func (s *survey) hasMajority() bool { return s.isMajority(s.primary) }
 
 // mayMissFailOver reports whether the Sentinels that have not answered can replace the primary by themselves.
-// One that rejects the password is not cut off, so a rejection is no sign of a netsplit.
+// A Sentinel that refuses this node is not cut off from it, so a refusal is no sign of a netsplit.
 func (s *survey) mayMissFailOver() bool {
 	silent := s.voters - len(s.votes)
-	return s.mode == sentinelMode && 2*silent > s.voters && !s.isDenied && !s.knowsNoReplica
+	return s.mode == sentinelMode && 2*silent > s.voters && !s.isRefused && !s.knowsNoReplica
 }
 
 func isNetworkError(err error) bool {
