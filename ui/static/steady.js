@@ -1,5 +1,7 @@
 // Keeps what the user is working with in its place while the page is redrawn.
 
+import { $ } from "./dom.js";
+
 const restMs = 10_000; // after which a resting pointer no longer holds the list
 
 let heldUntil = 0;
@@ -37,5 +39,5 @@ export function keepSteady(draw) {
 }
 
 for (const type of ["pointermove", "pointerdown"]) {
-  document.addEventListener(type, ({ target }) => (heldUntil = target.closest("#ids") ? Date.now() + restMs : 0));
+  document.addEventListener(type, ({ target }) => (heldUntil = $("ids").contains(target) ? Date.now() + restMs : 0));
 }
