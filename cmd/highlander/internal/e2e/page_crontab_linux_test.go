@@ -78,6 +78,7 @@ func TestPageShowsACrontabOnOneScreen(t *testing.T) {
 	click(t, page, "details of mailer")
 	if *screenshot != "" {
 		fillHistories(t, pageURL, crontab)
+		run(t, page, `document.getElementById("notice").click(); document.activeElement.blur()`)
 		saveScreenshot(t, page, "page")
 	}
 
