@@ -38,9 +38,7 @@ func (i *isolation) isCutOff() bool { return i.aloneAt != Never }
 
 // stopAt returns when this node must stop its children, or Never. Another node can take its ids once a replica has
 // been promoted, and the last renewal on that replica is a TTL old. A child needs up to half a TTL to stop.
-//
-// A roll call on the new primary is no further delay to count on: an expiry that was queued during the outage
-// ends it.
+// The roll call on the new primary is left as a margin.
 func (i *isolation) stopAt(ttl time.Duration) Instant {
 	if !i.isCutOff() {
 		return Never

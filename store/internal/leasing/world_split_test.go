@@ -15,12 +15,13 @@ type split struct {
 	from, to      time.Duration
 	failOverAfter time.Duration
 	keepsReplica  bool // only the monitors are away
+	isFenced      bool // there are no monitors to ask, but the old server commits nothing from just before the fail-over
 }
 
 // isolationOf returns what a write of p on the old server finds.
 func (w *world) isolationOf(p *process) hooks.Isolation {
 	s, l := w.site.split, p.link
-	if l.on != w.site.old || w.now < l.monitorsSilentFrom || w.now >= l.monitorsSilentTo {
+	if s.isFenced || l.on != w.site.old || w.now < l.monitorsSilentFrom || w.now >= l.monitorsSilentTo {
 		return hooks.Isolation{}
 	}
 	const maxReplicaLag = 4 * time.Second
@@ -35,6 +36,9 @@ func (w *world) beginSplit(s split, isWithPrimary func(*process) bool) {
 	site.split, site.next.records = &s, maps.Clone(site.old.records)
 	if moveAt := s.from + s.failOverAfter; moveAt < s.to && !s.keepsReplica {
 		site.moveAt = moveAt
+		if s.isFenced {
+			w.after(s.failOverAfter*98/100, func() { site.old.commitsAt = forEver })
+		}
 	}
 	for _, p := range w.nodes {
 		p.HandleChanges(Changes{All: true, Records: site.old.snapshot()}) // the store of such a site makes no probes
@@ -87,6 +91,17 @@ func TestHolderThatIsCutOffWithThePrimaryStopsBeforeItsSuccessorStarts(t *testin
 			}
 		})
 	}
+}
+
+// The holder's last renewal on the old primary is much newer than the last renewal that the standbys have seen.
+func TestSuccessorWaitsForAHolderWhosePrimaryWasFencedLate(t *testing.T) {
+	onSite(t, 3, func(t *testing.T, w *world, holder *process) {
+		w.beginSplit(split{from: w.now, to: forEver, failOverAfter: 15 * time.Second, isFenced: true}, func(p *process) bool { return p == holder })
+		w.wantOneChild(time.Minute)
+		if children := w.children(); len(children) != 1 || children[0] == holder {
+			t.Errorf("%d children run, want one on the new primary", len(children))
+		}
+	})
 }
 
 func TestStandbyThatIsCutOffWithThePrimaryBeginsNoLease(t *testing.T) {
