@@ -6,8 +6,8 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"time"
 
+	"highlander/internal/connect/servererr"
 	"highlander/internal/hooks"
 	"highlander/internal/test/servers"
 	"highlander/redis"
@@ -28,13 +28,16 @@ func TestHolderStopsWithoutAReplicaAndMostSentinels(t *testing.T) {
 	for _, s := range d.others[1:] {
 		must(t, s.Crash())
 	}
-	await(t, "only the Sentinels are missed", func() bool {
-		return node.Store().(hooks.Monitored).Isolation() == hooks.Isolation{FailOverAfter: time.Second}
-	})
+	log.await(t, "no majority of the Sentinels answers")
+	awaitRenewals(t, d.primary, "highlander")
+	await(t, "the replica counts", func() bool { return node.Store().(hooks.Monitored).Isolation() == hooks.Isolation{} })
 
 	must(t, d.replica.Freeze())
 	log.await(t, "running no child")
 	<-lease.Done()
+	if cause := lease.(hooks.Lease).LossCause(); cause != servererr.Isolated {
+		t.Errorf("the cause of the loss is %q", cause)
+	}
 	must(t, lease.Release(t.Context()))
 
 	must(t, d.replica.Thaw())
@@ -72,7 +75,7 @@ func TestOnlyASilentMajorityOfSentinelsIsolatesAPrimary(t *testing.T) {
 			closeLater(t, s)
 			must(t, s.Swap(t.Context(), store.Record{Key: "absent"}))
 			found := s.(hooks.Monitored).Isolation()
-			if got := found.LacksReplica && found.FailOverAfter > 0; got != c.isIsolated {
+			if got := found.FailOverAfter > 0; got != c.isIsolated {
 				t.Errorf("it finds %+v; isolated: %t, want %t", found, got, c.isIsolated)
 			}
 		})

@@ -145,13 +145,6 @@ func (s *survey) isMajority(primary string) bool { return 2*s.votesFor(primary) 
 // hasMajority reports whether most Sentinels name the chosen primary.
 func (s *survey) hasMajority() bool { return s.isMajority(s.primary) }
 
-// mayMissFailOver reports whether the Sentinels that have not answered can replace the primary by themselves.
-// A Sentinel that refuses this node is not cut off from it, so a refusal is no sign of a netsplit.
-func (s *survey) mayMissFailOver() bool {
-	silent := s.voters - len(s.votes)
-	return s.mode == sentinelMode && 2*silent > s.voters && !s.isRefused && !s.knowsNoReplica
-}
-
 func isNetworkError(err error) bool {
 	var network net.Error
 	return errors.As(err, &network)

@@ -5,7 +5,7 @@
 -- look for a replica; the client's time in microseconds; a secret, in case the hash has none; then
 -- the key, the revision and the value of each record.
 --
--- It returns 1 if it has looked for a replica and found none, and otherwise 0.
+-- It returns the smallest lag of a replica in seconds, -1 if there is no replica, or 0 if it has not looked.
 local hash, news = KEYS[1], {}
 local channel, run, mayCallInfo, seeksReplica, microseconds = ARGV[1], ARGV[2], ARGV[3] == '1', ARGV[4] == '1', ARGV[5]
 if mayCallInfo then
@@ -74,6 +74,12 @@ if edited or #news > 0 then
 	redis.call('publish', channel, message .. '\n.signature\n' .. signature)
 end
 
--- A replica reports once a second. After a netsplit it stays connected for a minute, but its lag grows.
 local replication = mayCallInfo and seeksReplica and redis.pcall('info', 'replication')
-return type(replication) == 'string' and not string.find(replication, ',lag=[0-3]%D') and 1 or 0
+if type(replication) ~= 'string' then
+	return 0
+end
+local smallest
+for lag in string.gmatch(replication, ',lag=(%d+)') do
+	smallest = math.min(smallest or math.huge, tonumber(lag))
+end
+return smallest or -1

@@ -6,13 +6,15 @@ import "time"
 // Sentinels do, while that primary still accepts writes. The store only reports facts. Package leasing decides
 // when to stop.
 type Monitored interface {
-	// Isolation returns what the last successful Swap has found. It must not block.
+	// Isolation must not block.
 	Isolation() Isolation
 }
 
-// Isolation describes a primary that accepts this node's writes while most of its monitors do not answer. It is
-// zero if they answer, or if the store cannot tell.
+// Isolation describes a primary that has accepted this node's last write without a replica, while most of its
+// monitors did not answer. It is zero for any other primary, and if the store cannot tell.
 type Isolation struct {
 	FailOverAfter time.Duration // how long the monitors wait for a silent primary before they replace it
-	LacksReplica  bool          // no replica follows the primary
+
+	// The times since most monitors, and since any replica, were last known to be there.
+	WithoutMonitors, WithoutReplica time.Duration
 }

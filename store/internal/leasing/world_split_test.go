@@ -21,12 +21,14 @@ type split struct {
 // isolationOf returns what a write of p on the old server finds.
 func (w *world) isolationOf(p *process) hooks.Isolation {
 	s, l := w.site.split, p.link
-	if s.isFenced || l.on != w.site.old || w.now < l.monitorsSilentFrom || w.now >= l.monitorsSilentTo {
+	const maxReplicaLag = 4 * time.Second
+	areMonitorsSilent := !s.isFenced && w.now >= l.monitorsSilentFrom && w.now < l.monitorsSilentTo
+	isReplicaBack := w.now >= s.to && w.site.moveAt == forEver
+	lacksReplica := !s.keepsReplica && w.now >= s.from+maxReplicaLag && !isReplicaBack
+	if l.on != w.site.old || !areMonitorsSilent || !lacksReplica {
 		return hooks.Isolation{}
 	}
-	const maxReplicaLag = 4 * time.Second
-	isReplicaBack := w.now >= s.to && w.site.moveAt == forEver
-	return hooks.Isolation{FailOverAfter: s.failOverAfter, LacksReplica: !s.keepsReplica && w.now >= s.from+maxReplicaLag && !isReplicaBack}
+	return hooks.Isolation{FailOverAfter: s.failOverAfter, WithoutMonitors: w.now - s.from, WithoutReplica: w.now - s.from}
 }
 
 // beginSplit starts a netsplit, and plans the fail-over if the split lasts long enough.
@@ -74,7 +76,7 @@ func (w *world) playSplit() {
 	}
 
 	w.run(s.to + time.Minute)
-	endsEarly := s.to < s.from+s.failOverAfter-worldTTL/2-detectionTime-time.Second
+	endsEarly := s.to < s.from+s.failOverAfter
 	if areAllWithPrimary && (s.keepsReplica || endsEarly) && w.site.stops > 0 {
 		w.breaks(ruleNoStop, w.site.stops, " children were stopped")
 	}
@@ -115,8 +117,8 @@ func TestStandbyThatIsCutOffWithThePrimaryBeginsNoLease(t *testing.T) {
 }
 
 func TestSplitThatEndsBeforeAFailOverStopsNoChild(t *testing.T) {
-	onSite(t, 3, func(t *testing.T, w *world, holder *process) {
-		w.beginSplit(split{from: w.now, to: w.now + 15*time.Second, failOverAfter: 30 * time.Second}, func(p *process) bool { return p == holder })
+	onSite(t, 3, func(t *testing.T, w *world, _ *process) {
+		w.beginSplit(split{from: w.now, to: w.now + 29*time.Second, failOverAfter: 30 * time.Second}, func(*process) bool { return true })
 		if w.run(w.now + time.Minute); w.site.stops > 0 {
 			t.Error("the child was stopped before the monitors could have replaced the primary")
 		}
