@@ -122,7 +122,7 @@ type LeaseEnd struct {
 	// to Time.
 	OverlapSince time.Time `json:"overlap_since,omitzero"`
 
-	// Server is the state of the server that caused [ReasonDisconnected]: "slow", "full", "locked" or
+	// Server is the state of the server that caused [ReasonDisconnected]: "slow", "full", "locked", "isolated" or
 	// "unreachable". It is empty if the state is not known. Later releases may add values.
 	Server string `json:"server,omitempty"`
 }
@@ -139,7 +139,7 @@ const (
 	ReasonFinished  Reason = "finished"  // the child is done, or was removed from its supervisor
 	ReasonDied      Reason = "died"      // the node crashed, froze or was cut off
 
-	ReasonDisconnected Reason = "disconnected" // the node went on running, but its server was unreachable, slow, full or locked
+	ReasonDisconnected Reason = "disconnected" // the node went on running, but its server did not serve it: see LeaseEnd.Server
 	ReasonIneligible   Reason = "ineligible"   // the node failed its eligibility check
 	ReasonNoQuorum     Reason = "no-quorum"    // the node went on running, but reached fewer nodes than its quorum
 )
