@@ -1,6 +1,7 @@
 // The buttons: those that open something, and those that ask the server for a change.
 
 import { $, make, update, visible } from "./dom.js";
+import { shortenNodes } from "./format.js";
 import { urlOf } from "./state.js";
 import { tokenHeaders } from "./token.js";
 
@@ -44,12 +45,12 @@ export function requestButton(text, subject, { question, ...request }) {
 // handleClicks makes all buttons work. It calls redraw when one of them has changed.
 export function handleClicks(redraw) {
   document.addEventListener("click", async (event) => {
-    if (event.detail > 1) return; // the first click of a double click may have put another button there
     const { toggle, request, question } = event.target.closest("[data-toggle], [data-request]")?.dataset ?? {};
     if (toggle) {
       setOpen(toggle, !isOpen(toggle));
       redraw();
     } else if (request && !pending.has(request)) {
+      if (event.detail > 1) return; // the first click of a double click may have put another button there
       event.target.focus(); // Safari does not
       if (question && !confirm(visible(question))) return;
 
@@ -67,7 +68,7 @@ async function post({ url, values, done }) {
   try {
     const answer = await fetch(urlOf(url), { method: "POST", headers: tokenHeaders(), body: new URLSearchParams(values) });
     if (answer.ok) notify("", done);
-    else notify("bad", (await answer.text()).trim());
+    else notify("bad", shortenNodes((await answer.text()).trim()));
   } catch (error) {
     notify("bad", "The server has not answered, so the request may or may not have taken effect: " + error.message);
   }

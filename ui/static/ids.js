@@ -59,7 +59,10 @@ function moveButton(row) {
   const runs = state.ids.filter((other) => other.job?.running && (other.id === id || other.job.crontab === id)).map((other) => other.id);
   const names = runs.slice(0, namedRuns).join(", ") + (runs.length > namedRuns ? ` and ${runs.length - namedRuns} more` : "");
   const question = `Move ${id} to ${to}?` + (names && ` This may interrupt the run of ${names}.`);
-  return requestButton("move", id, { url: "api/move", values: { id, to: next }, done: `${id} was told to move to ${to}.`, question });
+  // The host's name outlasts a restart of its node, but on a shared host it may select a node that runs other ids.
+  const isShared = state.nodes.some(({ node }) => node !== next && hostOf(node) === hostOf(next));
+  const values = { id, to: isShared ? next : hostOf(next) };
+  return requestButton("move", id, { url: "api/move", values, done: `${id} was told to move to ${to}.`, question });
 }
 
 function forgetButton(id) {
@@ -69,6 +72,7 @@ function forgetButton(id) {
 
 function drawDetails(row, period) {
   return make("div", { class: "details" },
+    state.token && make("p", { class: "note" }, "Output and buttons are hidden. The top of the page says how to see them."),
     row.job ? [drawWhere(row), drawTicks(row.job), drawResults(row)] : drawLastGap(row, period),
     !row.job && !row.history && row.spans.length < 2 && make("p", { class: "note" }, "No earlier holder is recorded."),
     row.history && table(["lease ended", "host", "reason"], row.history.map((end) => [clock(end.time), hostOf(end.node), end.reason])));

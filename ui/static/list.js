@@ -1,6 +1,6 @@
 // Which ids the list shows, and in which order.
 
-import { isOpen, setOpen, toggleButton } from "./buttons.js";
+import { isOpen, toggleButton } from "./buttons.js";
 import { $, update, updateList } from "./dom.js";
 import { duration, hostOf } from "./format.js";
 import { classesOf, drawID, keyOf, stateOf } from "./ids.js";
@@ -13,6 +13,8 @@ const searchFrom = 10;
 
 let places = new Map();    // of the last drawing, by id: see placeRows
 const hadCard = new Set(); // ids that stay in a shortened list, so that they do not vanish when they recover
+
+export const hiddenKeys = new Set(); // of rows that the search has not found since it was typed, even if they are open
 
 // hasCard reports whether an id has a problem of its own. What all jobs of a crontab, or all ids of a
 // single host, have in common is shown once, above them.
@@ -44,30 +46,33 @@ function compareNames(a, b) {
 
 const searchWords = () => $("search").value.toLowerCase().match(/\S+/g) ?? [];
 
+// matches wants the whole word for a host or a state, because many ids share them.
 function matches(row, words) {
   if (words.length === 0) return true;
-  const hosts = holdersOf(row).map(({ node }) => hostOf(node));
-  const text = [row.id, row.job?.file, row.job?.command, row.problem, stateOf(row), ...hosts].join(" ").toLowerCase();
-  return words.every((word) => text.includes(word));
+  const hosts = holdersOf(row).flatMap(({ node }) => [hostOf(node), hostOf(node).split(".")[0]]);
+  const whole = [row.problem, stateOf(row), ...hosts].join(" ").toLowerCase().split(" ");
+  const text = [row.id, row.job?.file, row.job?.command].join(" ").toLowerCase();
+  return words.every((word) => text.includes(word) || whole.includes(word));
 }
 
 // startSearch lets go of the rows that were kept for the user.
 export function startSearch() {
-  const words = searchWords();
   places.clear();
-  for (const row of state.ids) if (!matches(row, words)) setOpen(keyOf(row), false);
+  for (const row of state.ids) hiddenKeys.add(keyOf(row));
 }
 
 // placeRows decides how each id is listed. While the list is held, nothing changes. Otherwise a row
-// that is in use keeps its rank and stays in a search, but may become a card.
+// that is in use keeps its buttons, stays in a search, and keeps its rank unless it has an error.
 function placeRows(words) {
   const holds = isHeld(), inUse = new Set(rowsInUse().map((element) => element.dataset.key));
   places = new Map(state.ids.map((row) => {
-    const old = places.get(row.id), isCard = hasCard(row);
+    const old = places.get(row.id), isCard = hasCard(row), rank = rankOf(row);
     if (old && holds) return [row.id, { ...old, row }];
-    if (old && inUse.has(keyOf(row))) return [row.id, { ...old, row, isCard }];
-    return [row.id, { row, isCard, rank: rankOf(row), isFound: matches(row, words) }];
+    if (!old || !inUse.has(keyOf(row))) return [row.id, { row, isCard, rank, isFound: matches(row, words) }];
+    const staysCard = old.isCard && !isOpen(keyOf(row));
+    return [row.id, { ...old, row, isCard: isCard || staysCard, rank: row.severity === "error" ? rank : old.rank }];
   }));
+  for (const { row, isFound } of places.values()) if (isFound) hiddenKeys.delete(keyOf(row));
 }
 
 export function drawIDs() {
@@ -75,7 +80,7 @@ export function drawIDs() {
   $("search").hidden = state.ids.length <= searchFrom && words.length === 0 && document.activeElement !== $("search");
   placeRows(words);
 
-  const found = [...places.values()].filter(({ row, isFound }) => isFound || isOpen(keyOf(row)))
+  const found = [...places.values()].filter(({ row, isFound }) => isFound || (isOpen(keyOf(row)) && !hiddenKeys.has(keyOf(row))))
     .sort((a, b) => a.rank - b.rank || compareNames(a.row, b.row));
   const stays = (row) => row.crontab || hadCard.has(row.id) || isOpen(keyOf(row));
   const shown = found.filter(({ row }, i) => i < shownIDs || isOpen("all") || stays(row));

@@ -1,6 +1,6 @@
 // Asks the server again and again, and draws its answer. The server decides what is a problem.
 
-import { readAddress, revealLinkedID, writeAddress } from "./address.js";
+import { readAddress, scrollToAddress, writeAddress } from "./address.js";
 import { handleClicks, shorten } from "./buttons.js";
 import { $, make, update, visible } from "./dom.js";
 import { clock, shortenNodes } from "./format.js";
@@ -52,7 +52,7 @@ async function ask() {
 
 function draw() {
   keepSteady(drawAll);
-  revealLinkedID();
+  scrollToAddress();
 }
 
 function drawAll() {
@@ -90,8 +90,8 @@ handleClicks(() => {
 });
 $("search").addEventListener("input", () => {
   startSearch();
-  writeAddress();
   drawIDs();
+  writeAddress();
   draw(); // for the rows that have only now come into the window
 });
 addEventListener("hashchange", () => {

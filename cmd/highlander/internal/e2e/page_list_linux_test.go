@@ -110,42 +110,124 @@ func (p *reportPage) testLinks(t *testing.T) {
 	expectTrue(t, page, "no id was taken for a token", `localStorage.length === 0`)
 }
 
-func (p *reportPage) testRefreshUnderThePointer(t *testing.T) {
-	page, at := p.browser, time.Now()
-	show := func(failed int) {
-		var jobs []highlander.IDStatus
-		for i := range 60 {
-			outcome := "succeeded"
-			if i >= 60-failed {
-				outcome = "failed"
-			}
-			jobs = append(jobs, jobWith(fmt.Sprintf("job-%02d", i), results(at, outcome)))
+// showJobs shows the jobs job-00 to job-59, of which some have failed.
+func (p *reportPage) showJobs(failed ...int) {
+	var jobs []highlander.IDStatus
+	at := time.Now()
+	for i := range 60 {
+		outcome := "succeeded"
+		if slices.Contains(failed, i) {
+			outcome = "failed"
 		}
-		p.show(jobs...)
+		jobs = append(jobs, jobWith(fmt.Sprintf("job-%02d", i), results(at, outcome)))
 	}
-	show(0)
-	withButton := p.serve(t, ui.Options{Move: func(context.Context, string, string) error { return nil }})
+	p.show(jobs...)
+}
+
+func (p *reportPage) testReload(t *testing.T) {
+	page := p.browser
+	p.showJobs()
+	p.load(t, "#job-55")
+	expectTrue(t, page, "the link has scrolled", `history.state?.top > 300`)
+	for _, top := range []string{"0", "200"} {
+		run(t, page, "scrollTo(0, "+top+")")
+		expectTrue(t, page, "the position is saved", "history.state.top === "+top)
+		must(t, chromedp.Do(page, chromedp.Reload()))
+		expectText(t, page, ".open", "^job-55")
+		if got := ask(t, page, chromedp.Evaluate[string]("String(scrollY)")); got != top {
+			t.Errorf("a reload has scrolled from %s to %s", top, got)
+		}
+	}
+
+	run(t, page, `location.hash = "job-59"`)
+	expectTrue(t, page, "the link has scrolled", `history.state?.top > 300`)
+	run(t, page, `addEventListener("hashchange", () => (window.returned = true)); history.back()`)
+	expectTrue(t, page, "Back returns to the position", `window.returned && scrollY === 200`)
+}
+
+func (p *reportPage) testSearch(t *testing.T) {
+	page, at := p.browser, time.Now()
+	mailer := takenOver("mailer", at)
+	mailer.Holder.Node = "mx.example.com#0123456789abcdef"
+	show := func(outcome string) {
+		p.show(mailer, takenOver("web-cache", at), jobWith("dump", results(at, outcome)))
+	}
+	show("failed")
+	p.load(t, "?search=cache#mailer")
+	expectText(t, page, ".open", "^mailer")
+	for _, step := range [][2]string{{"web", "web-cache"}, {"mx", "mailer"}, {"ai", "mailer"}, {"runn", ""}, {"mx.example.com running", "mailer"}, {"web-2 failed", "dump"}} {
+		search(t, page, step[0])
+		expectRows(t, page, step[1])
+	}
+	expectTrue(t, page, "the address has no hidden row", `location.hash === ""`)
+
+	// An open row stays when its state changes, even out of sight.
+	click(t, page, "details of dump")
+	run(t, page, `document.querySelector("header").style.marginTop = "200vh"; scrollTo(0, 0)`)
+	show("succeeded")
+	expectText(t, page, ".row.open .results", "^✓$")
+
+	search(t, page, "")
+	expectText(t, page, ".open", "^mailer")
+
+	name := pointAt(t, page, labelled("details of web-cache"))
+	name.click(t, page)
+	centreOf(t, page, `.open[data-key="id web-cache"]`)
+	name.clickAgain(t, page)
+	centreOf(t, page, `[data-key="id web-cache"]:not(.open)`)
+	point{}.move(t, page)
+}
+
+func (p *reportPage) testRefreshUnderThePointer(t *testing.T) {
+	page := p.browser
+	p.showJobs()
+	withButton := p.serve(t, ui.Options{Move: func(_ context.Context, _, to string) error { return fmt.Errorf("no node %q of %d bytes", to, len(to)) }})
 	must(t, chromedp.Do(page, chromedp.Navigate(withButton.URL)))
 	run(t, page, "window.time = Date.now(); Date.now = () => time")
+	rest := func() { run(t, page, "time += 3000") }
 
-	row := labelled("details of job-10")
+	row, button := labelled("details of job-10"), labelled("move job-10")
 	before := pointAt(t, page, row)
-	show(1)
+	p.showJobs(59)
 	expectText(t, page, `[data-key="id job-59"]`, "last run failed")
 	expectAt(t, page, row, before)
 
 	// Four failures add a line to the header.
 	before.click(t, page)
-	before = pointAt(t, page, labelled("move job-10"))
-	show(4)
+	before = pointAt(t, page, button)
+	p.showJobs(56, 57, 58, 59)
 	expectText(t, page, "#problems", "^4 ids")
-	expectAt(t, page, labelled("move job-10"), before)
+	expectAt(t, page, button, before)
 
-	// A pointer that rests beside the buttons does not keep the cards from the top for ever.
-	before = pointAt(t, page, row)
-	run(t, page, "time += 60_000")
+	// On a shared host, a move names the node. Its refusal names the host.
+	click(t, page, "move job-10")
+	expectText(t, page, "#notice.bad", `^no node "web-3" of 22 bytes$`)
+	run(t, page, `document.getElementById("notice").click()`)
+
+	// Under a resting mouse, cards come and go, and the button stays even if its own job goes first.
+	rest()
 	expectText(t, page, "#ids", "^job-56 last run failed")
-	expectAt(t, page, row, before)
+	expectAt(t, page, button, before)
+	p.showJobs(10, 59)
+	expectText(t, page, "#ids", "^job-10 last run failed")
+	expectAt(t, page, button, before)
+
+	// A row that only has the focus goes first too.
+	pointAt(t, page, labelled("details of job-05")).click(t, page)
+	pointAt(t, page, labelled("details of job-05")).click(t, page)
+	point{}.move(t, page)
+	p.showJobs(5, 10, 59)
+	expectText(t, page, "#ids", "^job-05 last run failed")
+
+	// A tap leaves no pointer behind, for which the headline would have to go.
+	run(t, page, "scrollTo(0, 0); window.confirm = () => false")
+	centreOf(t, page, labelled("move job-05")).tap(t, page)
+	rest()
+	p.showJobs(1, 10, 59)
+	expectText(t, page, "#ids", "^job-01 last run failed")
+	if top := ask(t, page, chromedp.Evaluate[float64]("scrollY")); top != 0 {
+		t.Errorf("the page has scrolled to %v", top)
+	}
 	point{}.move(t, page)
 	p.load(t, "") // the next steps use this page
 }

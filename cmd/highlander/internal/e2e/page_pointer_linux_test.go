@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 
 	"highlander"
@@ -55,6 +56,14 @@ func (p point) move(t *testing.T, page context.Context) {
 func (p point) click(t *testing.T, page context.Context) {
 	t.Helper()
 	must(t, chromedp.Do(page, chromedp.MouseClickXY(p.X, p.Y)))
+}
+
+func (p point) tap(t *testing.T, page context.Context) {
+	t.Helper()
+	_, err := chromedp.Call(page, input.DispatchTouchEvent, input.DispatchTouchEventParams{Type: "touchStart", TouchPoints: []*input.TouchPoint{{X: p.X, Y: p.Y}}})
+	must(t, err)
+	_, err = chromedp.Call(page, input.DispatchTouchEvent, input.DispatchTouchEventParams{Type: "touchEnd", TouchPoints: []*input.TouchPoint{}})
+	must(t, err)
 }
 
 // clickAgain is the second click of a double click.
@@ -135,7 +144,7 @@ func TestPageOfALongCrontab(t *testing.T) {
 		expectText(t, c.page, "#verdict.good", "^All work")
 		run(t, c.page, `window.requests = 0; window.confirm = () => true;
 			const plainFetch = fetch;
-			window.fetch = (url, options) => { if (options.method === "POST") requests++; return plainFetch(url, options) }`)
+			window.fetch = (url, options) => { if (options.method === "POST") { requests++; window.form = options.body } return plainFetch(url, options) }`)
 		if !t.Run(step.name, step.test) {
 			return
 		}
@@ -167,6 +176,7 @@ func (c longCrontab) testDoubleClick(t *testing.T) {
 	c.press(t, "pause", "shop/job-1", "shop/job-2", "shop/job-3", "shop/job-4")
 	expectText(t, c.page, "#problems", "^4 ids")
 	saveScreenshot(t, c.page, "long-paused")
+	run(t, c.page, "const time = Date.now(); Date.now = () => time") // the pointer never rests
 	first := pointAt(t, c.page, labelled("resume shop/job-1"))
 	second, third := centreOf(t, c.page, labelled("resume shop/job-2")), centreOf(t, c.page, labelled("resume shop/job-3"))
 
@@ -197,14 +207,13 @@ func (c longCrontab) testRowStays(t *testing.T) {
 	expectText(t, c.page, ".open .failure pre", "^bank is down$")
 	expectAt(t, c.page, labelled("run now shop/job-120"), at)
 
-	// Without the pointer, the row becomes a card where it is, and goes first only once it is out of sight.
+	// Without the pointer, the row goes first, and the page scrolls after it.
 	point{}.move(t, c.page)
+	expectText(t, c.page, "#ids", "^shop/job-120 last run failed")
 	if card := centreOf(t, c.page, ".card.open .failure"); card.Y < 0 || card.Y > 860 {
 		t.Errorf("the result is at %v", card)
 	}
-	expectTrue(t, c.page, "the card has the focus", `scrollY > 0 && document.activeElement.matches(".card.open button")`)
-	run(t, c.page, "scrollTo(0, 0)")
-	expectText(t, c.page, "#ids", "^shop/job-120 last run failed")
+	expectTrue(t, c.page, "the card has the focus", `document.activeElement.matches(".card.open button")`)
 	c.press(t, "reset", "shop/job-120")
 }
 
@@ -281,6 +290,7 @@ func (c longCrontab) testMove(t *testing.T) {
 	expectText(t, c.page, ".crontab .where", "^web-2.*next web-1")
 	at.clickAgain(t, c.page)
 	c.expectRequests(t, 1)
+	expectTrue(t, c.page, "the request names the host", `form.get("to") === "web-2"`)
 	if got, want := ask(t, c.page, chromedp.Evaluate[string]("questions.join()")), "Move shop to web-2? This may interrupt the run of shop/job-5."; got != want {
 		t.Errorf("the page has asked %q, want %q", got, want)
 	}

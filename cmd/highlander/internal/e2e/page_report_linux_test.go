@@ -133,6 +133,8 @@ func TestPageShowsReports(t *testing.T) {
 	t.Run("many ids", p.testManyIDs)
 	t.Run("cards", p.testCards)
 	t.Run("links", p.testLinks)
+	t.Run("reload", p.testReload)
+	t.Run("search", p.testSearch)
 	t.Run("refresh under the pointer", p.testRefreshUnderThePointer)
 	t.Run("no answer", p.testNoAnswer)
 }

@@ -58,6 +58,8 @@ func TestOutputCommandsAndButtonsNeedThePagesToken(t *testing.T) {
 
 	must(t, chromedp.Do(page, chromedp.Navigate(address)))
 	expectPublic("Open the link")
+	click(t, page, "details of shop/dump")
+	expectText(t, page, ".open .details", "^Output and buttons are hidden")
 	saveScreenshot(t, page, "public")
 	ask(t, page, chromedp.Evaluate[string](`location.href = "`+link+`"`)) // as if pasted, which loads no new page
 	expectWhole()
