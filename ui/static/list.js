@@ -5,7 +5,7 @@ import { $, update, updateList } from "./dom.js";
 import { duration, hostOf } from "./format.js";
 import { classesOf, drawID, keyOf, stateOf } from "./ids.js";
 import { holdersOf, state } from "./state.js";
-import { isHeld, isInWindow, rowsInUse } from "./steady.js";
+import { isHeld, isInWindow, rowsInUse, underPointer } from "./steady.js";
 import { windowOf } from "./timeline.js";
 
 const shownIDs = 200; // until the user asks for all
@@ -62,15 +62,17 @@ export function startSearch() {
 }
 
 // placeRows decides how each id is listed. While the list is held, nothing changes. Otherwise a row
-// that is in use keeps its buttons, stays in a search, and keeps its rank unless it has an error.
+// that is in use keeps its buttons, stays in a search, and keeps its rank unless it has an error
+// and the pointer is elsewhere.
 function placeRows(words) {
   const holds = isHeld(), inUse = new Set(rowsInUse().map((element) => element.dataset.key));
+  const pointedAt = underPointer(".id")?.dataset.key;
   places = new Map(state.ids.map((row) => {
     const old = places.get(row.id), isCard = hasCard(row), rank = rankOf(row);
     if (old && holds) return [row.id, { ...old, row }];
     if (!old || !inUse.has(keyOf(row))) return [row.id, { row, isCard, rank, isFound: matches(row, words) }];
     const staysCard = old.isCard && !isOpen(keyOf(row));
-    return [row.id, { ...old, row, isCard: isCard || staysCard, rank: row.severity === "error" ? rank : old.rank }];
+    return [row.id, { ...old, row, isCard: isCard || staysCard, rank: row.severity === "error" && keyOf(row) !== pointedAt ? rank : old.rank }];
   }));
   for (const { row, isFound } of places.values()) if (isFound) hiddenKeys.delete(keyOf(row));
 }

@@ -16,7 +16,7 @@ export function isInWindow(element) {
 export const isHeld = () => Date.now() < heldUntil;
 
 // underPointer is like :hover, except that a finger counts only while the list is held.
-const underPointer = (selector) => (pointer && (pointer.pointerType === "mouse" || isHeld()) ? document.elementFromPoint(pointer.x, pointer.y)?.closest(selector) : undefined);
+export const underPointer = (selector) => (pointer && (pointer.pointerType === "mouse" || isHeld()) ? document.elementFromPoint(pointer.x, pointer.y)?.closest(selector) : undefined);
 
 // rowsInUse returns the rows in the window that are under the pointer, are open or have the keyboard's focus.
 export const rowsInUse = () => [underPointer(".id"), ...document.querySelectorAll(".id.open"), document.querySelector(":focus-visible")?.closest(".id")].filter((row) => row && isInWindow(row));

@@ -204,12 +204,13 @@ func (p *reportPage) testRefreshUnderThePointer(t *testing.T) {
 	expectText(t, page, "#notice.bad", `^no node "web-3" of 22 bytes$`)
 	run(t, page, `document.getElementById("notice").click()`)
 
-	// Under a resting mouse, cards come and go, and the button stays even if its own job goes first.
+	// Under a resting mouse, cards come and go, and the row of the button becomes a card where it is.
 	rest()
 	expectText(t, page, "#ids", "^job-56 last run failed")
 	expectAt(t, page, button, before)
 	p.showJobs(10, 59)
-	expectText(t, page, "#ids", "^job-10 last run failed")
+	expectText(t, page, `.card[data-key="id job-10"]`, "last run failed")
+	expectText(t, page, "#ids", "^job-59 last run failed")
 	expectAt(t, page, button, before)
 
 	// A row that only has the focus goes first too.
