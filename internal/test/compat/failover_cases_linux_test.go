@@ -62,6 +62,7 @@ var fixedFailOvers = []failOver{
 	{server: "mysql", fault: cannotCommit, route: nameMoves, move: 7, wake: 99, ttl: 22, keepsChild: true},
 	{server: "postgres", fault: cannotCommit, route: nameMoves, move: 9, wake: 99, ttl: 22, keepsChild: true},
 	{server: "postgres", ownClient: true, fault: hangs, route: proxyHolds, move: 12, wake: 9, lateNode: true},
+	{server: "mysql", ownClient: true, fault: hangs, route: proxyHolds, move: 19, wake: 13, ridesOut: true, lateNode: true},
 	{server: "postgres", fault: fallsSilent, route: pgBouncer, move: 6},
 	{server: "postgres", fault: cannotCommit, route: nameMoves, move: 7, wake: 99, isCrowd: true, ridesOut: true, lateNode: true},
 
