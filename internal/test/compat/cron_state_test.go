@@ -36,6 +36,7 @@ func TestJobStateCarriesOver(t *testing.T) {
 		if after.LastSuccess.IsZero() {
 			t.Errorf("%s lists no last success", m.to.name)
 		}
+		other.RecoveredAt = after.RecoveredAt // the last release does not list it
 		if !reflect.DeepEqual(other, after) {
 			t.Errorf("%s lists\n%+v\nbut %s lists\n%+v", m.from.name, other, m.to.name, after)
 		}
