@@ -35,17 +35,20 @@ const (
 // whether the nodes are dead or the server refuses writes. Inspect also works without permission to
 // write, but then cannot distinguish these two cases.
 func (c *Cluster) Inspect(ctx context.Context) (highlander.Report, error) {
-	if err := c.probeSessions(ctx); err != nil {
-		return highlander.Report{}, err
-	}
-	if err := c.testWrite(ctx); err != nil {
-		return highlander.Report{}, err
-	}
-
-	// Do not wait for the watch again: it is restarted during a long test write, as no node renews.
 	var inspection leasing.Inspection
-	if err := c.call(func() { inspection = c.node.Inspect(c.lastWrite.LastWrite) }); err != nil {
-		return highlander.Report{}, err
+	for mustWait := true; mustWait; { // the server may come back between these steps
+		if err := c.probeSessions(ctx); err != nil {
+			return highlander.Report{}, err
+		}
+		if err := c.testWrite(ctx); err != nil {
+			return highlander.Report{}, err
+		}
+
+		// Do not wait for the watch again: it is restarted during a long test write, as no node renews.
+		inspect := func() { inspection, mustWait = c.node.Inspect(c.lastWrite.LastWrite), c.node.CanInspectIn() > 0 }
+		if err := c.call(inspect); err != nil {
+			return highlander.Report{}, err
+		}
 	}
 	return inspection.Report(), nil
 }
@@ -123,7 +126,7 @@ func (c *Cluster) testWrite(ctx context.Context) error {
 		}
 		err = fmt.Errorf("a write %w after %v", context.DeadlineExceeded, timeout)
 	}
-	closed := c.call(func() {
+	return c.call(func() {
 		if err == nil {
 			c.node.HandleTestWrite()
 		} else { // the nodes' renewals were late already when the server answered this node's read
@@ -132,8 +135,4 @@ func (c *Cluster) testWrite(ctx context.Context) error {
 		c.lastWrite = newWriteResult(err, c.now())
 		c.lastWrite.Denied = denied
 	})
-	if closed != nil || err != nil {
-		return closed
-	}
-	return c.probeSessions(ctx)
 }
