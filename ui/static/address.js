@@ -39,6 +39,10 @@ export function scrollToAddress() {
   if (position) scrollTo(position);
   else row?.scrollIntoView({ block: "nearest" });
   row?.querySelector("button").focus({ preventScroll: true });
+  savePosition();
 }
 
-addEventListener("scrollend", () => arrival || history.replaceState({ top: scrollY }, ""));
+const savePosition = () => history.replaceState({ top: scrollY }, "");
+
+// A scroll may end before "hashchange" has announced a new entry, which must still look like a link then.
+addEventListener("scrollend", () => !arrival && history.state && savePosition());

@@ -104,7 +104,8 @@ func (p *reportPage) testLinks(t *testing.T) {
 
 	p.load(t, "")
 	for i, fragment := range fragments {
-		run(t, page, "location.hash = "+strconv.Quote(fragment))
+		// An earlier scroll may end before the page hears of the link.
+		run(t, page, "location.hash = "+strconv.Quote(fragment)+`; dispatchEvent(new Event("scrollend"))`)
 		expectOpen(odd[i])
 	}
 	expectTrue(t, page, "no id was taken for a token", `localStorage.length === 0`)
