@@ -63,7 +63,7 @@ func (h *tlsHosts) opener(scheme, path string, hosts ...int) opener {
 	for _, i := range hosts {
 		names = append(names, h.hosts[i].NamedAddr)
 	}
-	return byURL(fmt.Sprintf("%s://app:secret@%s%s?ca-file=%s", scheme, strings.Join(names, ","), path, h.caFile))
+	return byURL(patient(fmt.Sprintf("%s://app:secret@%s%s?ca-file=%s", scheme, strings.Join(names, ","), path, h.caFile)))
 }
 
 // The servers announce addresses, and each has a certificate for its own name and address.
