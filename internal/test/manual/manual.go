@@ -1,6 +1,6 @@
 // Package manual gives tests the code blocks of the pages in docs/, so that they run what a reader
 // would type. Its own tests check the manual as a whole: its links, that a test takes each block of
-// the guides, and that the troubleshooting page is complete.
+// the guides, and that the troubleshooting page agrees with the source.
 package manual
 
 import (

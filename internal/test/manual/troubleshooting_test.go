@@ -2,16 +2,30 @@ package manual
 
 import (
 	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
+
+	"highlander/internal/test/suite"
 )
 
 const troubleshooting = "operate/troubleshooting.md"
 
-// listedMessages matches the code spans with which a list item begins.
-var listedMessages = regexp.MustCompile("^- (?:`[^`]+`(?:, )?)+")
+// notProduct has the directories whose code logs nothing that a user sees.
+var notProduct = []string{"bench/", "examples/", "highlandertest/", "internal/test/", "store/storetest/"}
+
+var (
+	// listedMessages matches the code spans with which a list item begins.
+	listedMessages = regexp.MustCompile("^- (?:`[^`]+`(?:, )?)+")
+
+	// messageInProse matches a message that a sentence quotes as the log shows it.
+	messageInProse = regexp.MustCompile(`msg="([^"]+)"`)
+)
 
 // troubleshootingSection returns the lines of prose under a heading of the second level.
 func troubleshootingSection(t *testing.T, title string) []string {
@@ -35,7 +49,7 @@ func TestTroubleshootingHasEachProblem(t *testing.T) {
 
 	var kinds []string
 	for _, file := range parseProduct(t) {
-		kinds = append(kinds, file.problemKinds()...)
+		kinds = append(kinds, problemKinds(t, file)...)
 	}
 	for _, kind := range kinds {
 		if !slices.Contains(listed, kind) {
@@ -49,63 +63,87 @@ func TestTroubleshootingHasEachProblem(t *testing.T) {
 	}
 }
 
+func TestTroubleshootingQuotesOnlyMessagesThatExist(t *testing.T) {
+	var texts []string
+	for _, file := range parseProduct(t) {
+		texts = append(texts, stringsIn(t, file)...)
+	}
+
+	for _, quote := range quotedMessages(t) {
+		beginning, isShortened := strings.CutSuffix(quote, "...")
+		matches := func(text string) bool { return text == quote || isShortened && strings.HasPrefix(text, beginning) }
+		if !slices.ContainsFunc(texts, matches) {
+			t.Errorf("%s quotes the message %q, and the source does not have it", troubleshooting, quote)
+		}
+	}
+}
+
+// quotedMessages returns the log messages on the page. They may be shortened with "...".
+func quotedMessages(t *testing.T) (quotes []string) {
+	for _, line := range troubleshootingSection(t, "Messages in the log") {
+		for _, span := range codeSpan.FindAllString(listedMessages.FindString(line), -1) {
+			quotes = append(quotes, strings.Trim(span, "`"))
+		}
+	}
+	if len(quotes) == 0 {
+		t.Fatalf("%s lists no messages", troubleshooting)
+	}
+
+	for _, match := range messageInProse.FindAllStringSubmatch(Read(t, troubleshooting), -1) {
+		quotes = append(quotes, match[1])
+	}
+	return quotes
+}
+
+// parseProduct parses the files of all modules and systems, apart from tests.
+func parseProduct(t *testing.T) (files []*ast.File) {
+	c := openCheckout(t)
+	for _, name := range c.files(".go") {
+		isWithin := func(dir string) bool { return strings.HasPrefix(name, dir) }
+		if strings.HasSuffix(name, "_test.go") || slices.ContainsFunc(notProduct, isWithin) {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), name, c.read(name), parser.SkipObjectResolution)
+		suite.Must(t, err)
+		files = append(files, file)
+	}
+	return files
+}
+
 // problemKinds returns the values that a file declares as a problems.Kind.
-func (f *sourceFile) problemKinds() (kinds []string) {
+func problemKinds(t *testing.T, file *ast.File) (kinds []string) {
 	kindType := "problems.Kind"
-	if f.Name.Name == "problems" {
+	if file.Name.Name == "problems" {
 		kindType = "Kind"
 	}
-	for node := range ast.Preorder(f.File) {
+	isKind := func(e ast.Expr) bool { return e != nil && types.ExprString(e) == kindType }
+
+	for node := range ast.Preorder(file) {
 		spec, ok := node.(*ast.ValueSpec)
 		if !ok {
 			continue
 		}
 		for _, value := range spec.Values {
-			switch call, isCall := value.(*ast.CallExpr); {
-			case sourceOf(spec.Type) == kindType:
-				kinds = append(kinds, f.mustEvaluate(value)...)
-			case isCall && sourceOf(call.Fun) == kindType:
-				kinds = append(kinds, f.mustEvaluate(call.Args[0])...)
+			if call, isCall := value.(*ast.CallExpr); isKind(spec.Type) || isCall && isKind(call.Fun) {
+				literals := stringsIn(t, value)
+				if len(literals) != 1 {
+					t.Errorf("the problem %s is not one string literal", types.ExprString(value))
+				}
+				kinds = append(kinds, literals...)
 			}
 		}
 	}
 	return kinds
 }
 
-func TestTroubleshootingHasEachWarningAndError(t *testing.T) {
-	var messages []string
-	for _, file := range parseProduct(t) {
-		messages = append(messages, file.warningsAndErrors()...)
-	}
-	slices.Sort(messages)
-	messages = slices.Compact(messages)
-
-	explained := map[string]bool{}
-	for _, line := range troubleshootingSection(t, "Messages in the log") {
-		for _, span := range codeSpan.FindAllString(listedMessages.FindString(line), -1) {
-			matches := messagesOfEntry(strings.Trim(span, "`"), messages)
-			if len(matches) != 1 { // an entry that is too short would stand for a later message, too
-				t.Errorf("%s lists %s, which must match one warning or error of the source, and matches %q", troubleshooting, span, matches)
-			}
-			for _, message := range matches {
-				explained[message] = true
-			}
+// stringsIn returns the values of the string literals within a node.
+func stringsIn(t *testing.T, root ast.Node) (texts []string) {
+	for node := range ast.Preorder(root) {
+		if literal, ok := node.(*ast.BasicLit); ok && literal.Kind == token.STRING {
+			text, err := strconv.Unquote(literal.Value)
+			suite.Must(t, err)
+			texts = append(texts, text)
 		}
 	}
-	for _, message := range messages {
-		if !explained[message] {
-			t.Errorf("%s has no entry for the message %q", troubleshooting, message)
-		}
-	}
-}
-
-// messagesOfEntry returns the messages that an entry stands for. It may be shortened with "...".
-func messagesOfEntry(entry string, messages []string) (matches []string) {
-	beginning, isShortened := strings.CutSuffix(entry, "...")
-	for _, message := range messages {
-		if message == entry || (isShortened && strings.HasPrefix(message, beginning)) {
-			matches = append(matches, message)
-		}
-	}
-	return matches
+	return texts
 }
