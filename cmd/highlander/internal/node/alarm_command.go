@@ -94,6 +94,7 @@ func (a *Alarm) runToEnd(dir, flag string, args, env []string, exited func(error
 	defer cancel()
 	exit, err := check.runWith(ctx, env)
 	if hasForked && ctx.Err() != nil {
+		// If that process was delivering a mail, the mail waits in the queue of the mail server.
 		a.log.Warn("killed what the command of a message had left running", "flag", flag)
 	}
 	if err != nil {
