@@ -39,13 +39,17 @@ func urlsPage() string {
 		"To choose a kind of cluster, see [clusters](../clusters/README.md).\n\n" + markdown(clustersHelp, "##")
 }
 
+// sharedSections removes the sections that several commands have. messages.md and process.md cover them.
+var sharedSections = strings.NewReplacer("\n\n"+notifyHelp, "", "\n\n"+commandHelp, "")
+
 func commandsPage() string {
 	root := newRootCommand()
 	commands := inReadingOrder(root)
 
 	var page strings.Builder
-	page.WriteString("# Commands\n\nThis page is the text of `highlander help COMMAND`. See also [cluster URLs](urls.md), " +
-		"and [exit codes, signals and the environment](process.md).\n\n| command | purpose |\n| --- | --- |\n")
+	page.WriteString("# Commands\n\nThis page is the text of `highlander help COMMAND`, except for what other pages cover: " +
+		"[cluster URLs](urls.md), [messages](messages.md), and [exit codes, signals and the environment](process.md).\n\n" +
+		"| command | purpose |\n| --- | --- |\n")
 	for _, cmd := range commands {
 		page.WriteString("| " + linkTo(cmd) + " | " + cmd.Short + " |\n")
 	}
@@ -54,19 +58,10 @@ func commandsPage() string {
 
 	described := map[help.Item]*cobra.Command{}
 	for _, cmd := range commands {
-		details := markdown(cmd.Long, "###")
-		if cmd.Name() != "serve" {
-			details = strings.NewReplacer(
-				markdown(notifyHelp, "###"), "[Messages](#messages) are sent as for `serve`.\n\n",
-				markdown(commandHelp, "###"), "[The command](#the-command) is executed as for `serve`.\n\n",
-			).Replace(details)
-		}
-		page.WriteString("## " + cmd.CommandPath() + "\n\n" + cmd.Short + ".\n\n" + codeBlock("text", cmd.UseLine()))
+		page.WriteString("## " + cmd.CommandPath() + "\n\n" + codeBlock("text", cmd.UseLine()))
 		page.WriteString("Examples:\n\n" + codeBlock("sh", cmd.Example))
-		for _, group := range help.FlagGroups(cmd) {
-			page.WriteString(group.Title + ":\n\n" + flagList(cmd, group.Items, described) + "\n")
-		}
-		page.WriteString(details)
+		page.WriteString(flagLists(cmd, described))
+		page.WriteString(markdown(sharedSections.Replace(cmd.Long), "###"))
 	}
 	return page.String()
 }
@@ -88,28 +83,34 @@ func linkTo(cmd *cobra.Command) string {
 // shortDescription is the length below which a flag is described again, because a link would save nothing.
 const shortDescription = 20
 
-// flagList describes some flags of a command. If an earlier command has the same item, the list links to
-// that command instead. described has the first command for each item.
-func flagList(cmd *cobra.Command, flags []help.Item, described map[help.Item]*cobra.Command) string {
-	var list strings.Builder
+// flagLists describes the flags of a command by group. Flags that an earlier command has too are only
+// named, after the groups, with a link to that command. described has the first command for each item.
+func flagLists(cmd *cobra.Command, described map[help.Item]*cobra.Command) string {
+	var lists strings.Builder
 	var sources []*cobra.Command
 	shared := map[*cobra.Command][]string{}
-	for _, item := range flags {
-		source := described[item]
-		if source == nil || len(item.Description) < shortDescription {
-			described[item] = cmd
-			list.WriteString(listItem(item))
-			continue
+	for _, group := range help.FlagGroups(cmd) {
+		var list strings.Builder
+		for _, item := range group.Items {
+			source := described[item]
+			if source == nil || len(item.Description) < shortDescription {
+				described[item] = cmd
+				list.WriteString(listItem(item))
+				continue
+			}
+			if shared[source] == nil {
+				sources = append(sources, source)
+			}
+			shared[source] = append(shared[source], "`"+strings.Fields(item.Term)[0]+"`")
 		}
-		if shared[source] == nil {
-			sources = append(sources, source)
+		if list.Len() > 0 {
+			lists.WriteString(group.Title + ":\n\n" + list.String() + "\n")
 		}
-		shared[source] = append(shared[source], "`"+strings.Fields(item.Term)[0]+"`")
 	}
 	for _, source := range sources {
-		list.WriteString("- " + strings.Join(shared[source], ", ") + ": as for " + linkTo(source) + "\n")
+		lists.WriteString("Flags shared with " + linkTo(source) + ": " + strings.Join(shared[source], ", ") + ".\n\n")
 	}
-	return list.String()
+	return lists.String()
 }
 
 func listItem(item help.Item) string {
