@@ -6,8 +6,9 @@
 // an attempt; a run has several attempts only with [Job.Retries] or [Job.Rerun]. The node that has
 // the job's lease, and starts the runs, is its holder.
 //
-// Where a server keeps the leases, a tick starts at most once, as long as only one primary accepts
-// writes. A tick that did not run or finish is recorded.
+// Where a server keeps the leases, a tick starts at most once, unless the server loses confirmed
+// writes or two primaries accept writes: see docs/caveats.md. A tick that did not run or finish is
+// recorded.
 //
 // The URL of an embedded cluster that other hosts can reach must have a quorum. With quorum=0, each
 // side of a netsplit runs the job by itself. Unless the nodes have state folders, the record of the

@@ -42,8 +42,8 @@ other sets its flags:
 
 A planned time is called a tick. Each run gets HIGHLANDER_TICK (in RFC 3339),
 HIGHLANDER_ID, HIGHLANDER_NODE and HIGHLANDER_TOKEN in its environment. On a server,
-a tick starts at most once, as long as only one primary accepts writes. An embedded
-cluster needs a quorum and state folders; see "highlander help clusters".
+a tick starts at most once, unless the server loses writes or has two primaries. An
+embedded cluster needs a quorum and state folders; see "highlander help clusters".
 
 Four defaults differ from cron: outside UTC you name the zone (--zone), a tick is
 skipped while the previous run is going (--overlap), the latest tick runs late after
