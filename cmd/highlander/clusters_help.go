@@ -51,8 +51,6 @@ All servers
 A netsplit starts no second child, as long as only one primary accepts writes
 and ride-out is off.
 
-These parameters apply to every cluster except an embedded cluster.
-
   ttl=TIME            How long a lease lasts without renewal, from 1s to 10m.
                       Default: 12s on PostgreSQL, MySQL and Redis, 17s on
                       Kubernetes, 18s on NATS, and 20s on etcd.
@@ -67,19 +65,15 @@ Embedded cluster
 
   gossip://IP:PORT
 
-The nodes keep the leases themselves, without a server. IP:PORT is the address
-to listen on, for both TCP and UDP. The default port is 7946, and gossip://:PORT
-listens on all interfaces. With gossip:// alone, up to 32 processes on this
-machine or in this container form a cluster. A node always needs a URL; the other
-commands, such as "highlander status", use gossip:// if they have none.
+IP:PORT is the address to listen on, for both TCP and UDP. The default port is
+7946, and gossip://:PORT listens on all interfaces. With gossip:// alone, up to
+32 processes on this machine or in this container form a cluster.
 
-Without a quorum, each side of a netsplit runs the child; the smaller side first
-waits for 30s.
+Without a quorum, each side of a netsplit runs the child.
 
   join=HOST:PORT,...  The addresses of other nodes. One that answers is enough,
-                      and a node may list itself. HOST is an IPv4 address, an
-                      IPv6 address in brackets, or a name, which may resolve to
-                      several nodes. The default PORT is this node's port.
+                      and a node may list itself. A name may resolve to several
+                      nodes. The default PORT is this node's port.
   key-file=FILE       The keys that encrypt the traffic, required unless the
                       node listens on loopback. The node encrypts with the
                       first key, decrypts with any key, and reloads the file
@@ -105,10 +99,9 @@ waits for 30s.
   state=DIR           The state folder, in which history, checkpoints and the
                       records of jobs survive a restart of all nodes. Each node
                       needs its own; with ports, each id or Go program gets a
-                      subfolder. By default, the highlander command uses a
-                      subfolder of $STATE_DIRECTORY if that is set, as under
-                      systemd. Otherwise cron uses a folder in $XDG_STATE_HOME or
-                      ~/.local/state, and other nodes use only memory.
+                      subfolder. Default: for the highlander command, a folder
+                      in $STATE_DIRECTORY. If that is not set, cron uses
+                      $XDG_STATE_HOME or ~/.local/state. Other nodes have none.
   expect=N            In a cluster without a quorum, start no child until N
                       nodes are present, including this node. By default, a node
                       that finds no running cluster waits for 4s.
@@ -134,17 +127,11 @@ several hosts, separated by commas, the node uses the primary.
   password-file=FILE  A file that contains only the password, for all hosts. It
                       overrides PGPASSWORD and passfile.
 
-The connection parameters of psql also work, such as sslmode=, sslrootcert=,
-sslcert=, sslkey=, passfile=, service= and connect_timeout=, and so do its
-environment variables, such as PGPASSFILE. Well-known parameters that tune other
-clients are ignored, such as pool_max_conns=, keepalives_idle=, pgbouncer= and
-connection_limit=. Any other parameter, such as search_path=, is sent to the
-server as a setting, and the server refuses the connection if it does not know
-the setting.
-
-The parameters sslcrl=, sslcrldir=, requirepeer= and gssencmode=require are
-refused, because the driver cannot enforce them. Also refused are replication=,
-the OAuth client and SCRAM key parameters of libpq, and obvious typos.
+The connection parameters and environment variables of psql also work, such as
+sslmode=, sslrootcert= and PGPASSFILE. A parameter that the driver cannot
+enforce, such as sslcrl=, is refused. Well-known parameters of other clients,
+such as pgbouncer=, are ignored. Any other parameter, such as search_path=, is
+sent to the server as a setting.
 
 MySQL and MariaDB
 -----------------
@@ -178,7 +165,7 @@ a DSN of go-sql-driver/mysql, in which the password is not escaped.
 
 Other parameters go to go-sql-driver/mysql, which sends system variables, such
 as wait_timeout=600, to the server. Common pool and encoding parameters of
-Prisma, JDBC and Rails are ignored. Any other parameter is an error.
+Prisma, JDBC and Rails are ignored.
 
 Redis and Valkey
 ----------------
@@ -191,10 +178,7 @@ Redis and Valkey
 For TLS, write rediss://, rediss+sentinel:// or rediss+cluster://. The schemes
 valkey:// and valkeys:// mean the same as redis:// and rediss://, and unix://
 means redis+unix://. The default port is 6379, or 26379 for a Sentinel.
-
-A node asks each host what it is, so redis:// also works for Sentinels and for a
-Redis Cluster. If the scheme has a suffix, a host of another kind is an error.
-Several standalone servers are refused, because each would be its own cluster.
+The plain scheme redis:// also works for Sentinels and for a Redis Cluster.
 
   prefix=KEY          The key that holds the records: up to 100 ASCII
                       characters, without spaces. Each key, and each database,
@@ -221,13 +205,12 @@ etcd
 
   etcd://HOST:PORT,HOST:PORT/PREFIX
 
-Only one host is required, and the default port is 2379. For TLS with the
-system's certificates, write etcds://. A host may begin with http:// or
-https://, as for etcdctl. Either all hosts use TLS or none does.
+The default port is 2379. For TLS with the system's certificates, write
+etcds://. A host may begin with http:// or https://, as for etcdctl.
 
-  prefix=PREFIX       An alternative to PREFIX in the path: the beginning of
-                      all keys. Each prefix is a separate cluster, and must not
-                      lie below another prefix. Default: /highlander.
+  prefix=PREFIX       An alternative to PREFIX in the path. Each prefix is a
+                      separate cluster, and must not lie below another prefix.
+                      Default: /highlander.
   user=USER           The user, if etcd has authentication enabled.
   password-file=FILE  A file that contains only that user's password.
   ca-file=FILE        Use TLS, and trust these certificates instead of the
@@ -240,13 +223,13 @@ NATS
 
   nats://USER:PASSWORD@HOST:PORT,HOST:PORT/BUCKET
 
-Only one host is required, and the default port is 4222. A list of URLs, such as
-nats://a,nats://b/jobs, also works. With nats://, a node uses TLS if the server
-demands it; to require TLS, write tls://.
+The default port is 4222. A list of URLs, such as nats://a,nats://b/jobs, also
+works. With nats://, a node uses TLS if the server demands it; to require TLS,
+write tls://.
 
-BUCKET is a key-value bucket of JetStream, which a node creates if it is
-missing. Its name has up to 100 letters, digits, underscores and hyphens, and is
-highlander by default. Each bucket is a separate cluster.
+BUCKET is a key-value bucket of JetStream. Its name has up to 100 letters,
+digits, underscores and hyphens, and is highlander by default. Each bucket is a
+separate cluster.
 
   replicas=N          How many servers store the bucket, from 1 to 5. Use 3 in a
                       NATS cluster. An existing bucket with fewer replicas is
