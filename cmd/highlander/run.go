@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"runtime"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -27,7 +28,7 @@ func newRunCommand() *cobra.Command {
 		Short: "Run a command to its end, on one host at a time",
 		Example: `  # Each replica migrates in turn:
   highlander run --id migrate --cluster postgres://app@db/app \
-    --restart no --stop-exit-code 143 -- ./migrate
+    --restart no -- ./migrate
 
   # Exit with 75 if it is already running on any host:
   highlander run --id backup --wait 0 --restart no \
@@ -38,7 +39,7 @@ next node that is waiting then runs the command too. For a command that should
 always run, use "highlander serve", and for a schedule "highlander cron".
 
 ` + notifyHelp + "\n\n" + commandHelp,
-		Annotations: help.UsualFlags("id", "cluster", "restart", "wait", "stop-exit-code"),
+		Annotations: help.UsualFlags("id", "cluster", "restart", "wait"),
 	}
 	addRunFlags(cmd, node.RunConfig{Restart: node.RestartOnFailure, PrivateOutput: true})
 	return cmd
@@ -94,7 +95,7 @@ func addRunFlags(cmd *cobra.Command, defaults node.RunConfig) {
 	set.DurationVar(&f.shutdown, "shutdown", highlander.DefaultShutdown, "time from the stop signal to SIGKILL")
 	set.StringVar(&f.stopSignal, "stop-signal", "TERM", "the `SIGNAL` that stops the command; it also stops highlander")
 	set.BoolVar(&f.signalMain, "signal-main", false, "send the stop signal to the main process first, and to the other processes when it has exited")
-	set.IntVar(&f.StopExitCode, "stop-exit-code", 0, "exit code instead of 0 when a signal stops highlander, so that unfinished work does not look successful")
+	set.IntVar(&f.StopExitCode, "stop-exit-code", 0, "exit code instead of 0 when a signal stops highlander (default: 143 with --restart no, otherwise 0)")
 
 	f.checks.add(set, "the command", "an unhealthy command is stopped and restarted, on another node if there is a standby")
 	f.alarm.add(set, "a crash loop begins, when the command fails with --restart no")
@@ -125,6 +126,9 @@ func (f *runFlags) run(cmd *cobra.Command, args []string) error {
 	f.Work = problems.Command
 	if cmd.Name() == "serve" || f.Restart == node.RestartAlways { // two ways to run a worker
 		f.Work = problems.Worker
+	}
+	if f.Work == problems.Command && f.Restart == node.RestartNo && !f.HoldWhenDone && !cmd.Flags().Changed("stop-exit-code") {
+		f.StopExitCode = 128 + int(syscall.SIGTERM) // a script must not take unfinished work for done
 	}
 	return f.withNode(cmd, func(cfg node.Config) error {
 		if isWorker || f.HoldWhenDone {

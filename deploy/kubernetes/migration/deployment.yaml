@@ -17,7 +17,7 @@ spec:
       initContainers:
         - name: migrate  # each pod runs it in turn, so it must be idempotent
           image: registry.example/app:1  # yours, with highlander in it
-          command: [highlander, run, --id, migrate, --restart, "no", --stop-exit-code, "143", --, /usr/bin/migrate]
+          command: [highlander, run, --id, migrate, --restart, "no", --, /usr/bin/migrate]
           env:
             - {name: HIGHLANDER_CLUSTER, value: "kubernetes://"}
           resources: {requests: {cpu: 20m, memory: 64Mi}}  # add what your program needs

@@ -18,7 +18,7 @@ type heading struct {
 var headings = []heading{
 	{"Jobs", []string{"schedule", "system", "timeout", "overlap", "max-runs", "max-late"}},
 	{"Retries", []string{"retries", "retry-delay", "rerun"}},
-	{"Exiting", []string{"when-done", "conflict-exit-code"}},
+	{"Exiting", []string{"when-done", "conflict-exit-code", "stop-exit-code"}},
 	{"Stopping", []string{"drain", "shutdown", "stop-signal", "signal-main"}},
 	{"Health checks", []string{"health-url", "health-cmd", "health-interval", "health-timeout", "health-retries", "health-start-period"}},
 	{"Restarts", []string{"restart", "max-restarts", "backoff"}},
