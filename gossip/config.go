@@ -83,10 +83,10 @@ type Config struct {
 	Keys [][]byte
 
 	// KeyFile names a file that has the keys, in place of Keys: one per line, base64
-	// or hex; a '#' begins a comment. A file that all users can write is refused. So is a
-	// file that they can read, unless it is mounted read-only into a container. It is read
-	// every second, so keys can be changed while the node runs. If it is invalid then, the
-	// error is logged and the keys stay as they are.
+	// or hex; a '#' begins a comment. A file that all users can write is refused. So is, at
+	// the start, a file that they can read, unless it is mounted read-only into a container. It
+	// is read every second, so keys can be changed while the node runs. If it is invalid then,
+	// the error is logged and the keys stay as they are.
 	KeyFile string
 
 	// Expect is how many nodes must be there, this one included, before Join
@@ -257,7 +257,11 @@ func (cfg Config) checkKeys() error {
 	if len(cfg.Keys) > 0 {
 		return errors.New("keys and key-file are both set; one of them is allowed")
 	}
-	if _, err := readKeyFile(cfg.KeyFile); err != nil {
+	_, err := readKeyFile(cfg.KeyFile)
+	if err == nil {
+		err = checkReaders(cfg.KeyFile)
+	}
+	if err != nil {
 		if isKeyItself(cfg.KeyFile) {
 			return errors.New("key-file is a key, not the path of a file; put the key into a file, or into " + KeyEnv)
 		}

@@ -34,7 +34,7 @@ func keysFromEnv() ([][]byte, error) {
 	return keys, nil
 }
 
-// readKeyFile returns the keys in a file, at least one. It refuses a file that all users can read or write.
+// readKeyFile returns the keys in a file, at least one. It refuses a file that all users can write.
 func readKeyFile(path string) ([][]byte, error) {
 	text, err := smallfile.Read(path, smallfile.MaxSecret)
 	if detail := new(fs.PathError); errors.As(err, &detail) {
@@ -46,10 +46,15 @@ func readKeyFile(path string) ([][]byte, error) {
 	if mode := keyFileMode(path); mode&0o002 != 0 {
 		return nil, fmt.Errorf("its mode is %04o, all users can replace the keys; run: chmod 600 %s", mode, path)
 	}
-	if isPublic(path) {
-		return nil, fmt.Errorf("all users can read it, and so control the cluster; mount it read-only if this is a container, or run: chmod o-r %s", path)
-	}
 	return parseKeys(string(text))
+}
+
+// checkReaders returns an error if all users can read a key file.
+func checkReaders(path string) error {
+	if isPublic(path) {
+		return fmt.Errorf("all users can read it, and so control the cluster; mount it read-only if this is a container, or give it to the nodes' user or group and run: chmod o-r %s", path)
+	}
+	return nil
 }
 
 // isPublic reports whether all users can reach and read a file.

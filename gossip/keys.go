@@ -66,7 +66,8 @@ func (k *keys) current() (*tls.Config, context.Context) {
 	return k.tlsConfig, k.valid
 }
 
-// watch uses the keys in the key file, if there is one, until ctx ends.
+// watch uses the keys in the key file, if there is one, until ctx ends. It also uses a file that all users can
+// read: the other nodes change to its keys anyway, and this node would be left in a cluster of its own.
 func (k *keys) watch(ctx context.Context) {
 	problem := "" // the last error of the key file; it is logged once
 	for k.path != "" && retry.Sleep(ctx, keyFileEvery) {
@@ -79,6 +80,9 @@ func (k *keys) watch(ctx context.Context) {
 		case k.use(list):
 			k.log.Info("changed the keys", "file", k.path, "keys", len(list), "first", fingerprint(list[0]))
 			problem = ""
+			if err := checkReaders(k.path); err != nil {
+				k.log.Error("the key file is exposed, and this node would not start again", "file", k.path, "error", err)
+			}
 		case problem != "":
 			k.log.Info("the key file is in order again", "file", k.path)
 			problem = ""
