@@ -3,9 +3,12 @@
 package cronhost
 
 import (
+	"context"
+	"log/slog"
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"highlander/internal/crontab"
 )
@@ -68,4 +71,29 @@ func TestRelativePathInTheHomeIsRefused(t *testing.T) {
 		t.Setenv("HOME", home)
 		must(t, checkWorkDir(crontab.Entry{Command: command}))
 	}
+}
+
+func TestRunningNodeReportsARefusalThatTheHostCauses(t *testing.T) {
+	home := t.TempDir()
+	t.Setenv("HOME", home)
+	t.Chdir(t.TempDir())
+	writeFile(t, "crontab", "@daily date >report.csv && cp report.csv ~/\n")
+	file := crontabAt("crontab")
+	content, err := file.Load()
+	must(t, err)
+
+	synctest.Test(t, func(t *testing.T) {
+		reports := make(chan error)
+		r := NewReloader(file, content, slog.New(slog.DiscardHandler), func([]Job) {}, func(err error) { reports <- err }, nil)
+		ctx, cancel := context.WithTimeout(t.Context(), 3*hostCheckInterval)
+		defer cancel()
+		go r.Run(ctx, nil)
+
+		writeFile(t, home+"/report.csv", "")
+		if err := <-reports; err == nil || !strings.Contains(err.Error(), `"report.csv" exists`) {
+			t.Errorf("the report is %v, want the refusal", err)
+		}
+		must(t, os.Remove(home+"/report.csv"))
+		must(t, <-reports)
+	})
 }

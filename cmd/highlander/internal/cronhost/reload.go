@@ -27,6 +27,9 @@ const (
 	// file that looks cut off, as during "generate > FILE", gets more time.
 	settledAfter       = 1
 	cutOffSettledAfter = 20
+
+	// hostCheckInterval is how often the refusals of an unchanged file are checked again.
+	hostCheckInterval = 10 * time.Minute
 )
 
 // Reloader follows the crontab file of a node.
@@ -40,6 +43,7 @@ type Reloader struct {
 
 	active  snapshot // what the jobs were made of
 	handled snapshot // the last change that was applied or reported
+	isBad   bool     // handled has an error or a refusal
 	stale   bool     // see fileMount
 }
 
@@ -74,6 +78,7 @@ func (r *Reloader) Run(ctx context.Context, requests <-chan struct{}) {
 	if !errors.Is(r.read().err, errNotRegular) {
 		check = time.Tick(readInterval)
 	}
+	checkHost := time.Tick(hostCheckInterval)
 
 	last, unchanged := r.active, 0
 	var times []time.Time // of last, from before it was read
@@ -86,6 +91,8 @@ func (r *Reloader) Run(ctx context.Context, requests <-chan struct{}) {
 			content := r.read()
 			r.checkMount(true)
 			r.reload(content)
+		case <-checkHost:
+			r.checkRefusals()
 		case <-check:
 			unread++
 			now := r.file.modTimes(last.Content)
@@ -102,6 +109,16 @@ func (r *Reloader) Run(ctx context.Context, requests <-chan struct{}) {
 				r.handleChange(content)
 			}
 		}
+	}
+}
+
+// checkRefusals reports a refusal that a change of the host has caused or ended, such as a new file in the home or
+// a cron daemon that was started. Otherwise the first sign would be that no node starts after a reboot. Bad lines
+// do not count, because the lookup of a user may fail for a moment.
+func (r *Reloader) checkRefusals() {
+	jobs, _, err := r.file.Parse(r.handled.Content)
+	if r.handled.err == nil && len(jobs) > 0 && (err != nil) != r.isBad {
+		r.handleChange(r.handled)
 	}
 }
 
@@ -174,7 +191,7 @@ func (r *Reloader) check(content snapshot) (jobs []Job, warnings []Warning, ok b
 		jobs, warnings, err = r.file.Parse(content.Content)
 	}
 	r.report(firstError(err))
-	if err != nil {
+	if r.isBad = err != nil; r.isBad {
 		r.failed.Set(1)
 		for _, err := range SplitErrors(err) {
 			r.log.Error("the crontab was not reloaded, and the old one is still running", "file", r.file.Path, "error", err)
