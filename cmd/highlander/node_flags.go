@@ -97,6 +97,9 @@ func (f *nodeFlags) withNode(cmd *cobra.Command, serve func(node.Config) error) 
 	stateName := cmp.Or(f.id, f.stateName)
 	cluster.ChooseStateFolder(os.Getenv(stateEnv), stateName)
 	if cmd.Name() == "cron" { // a restart must not resume a paused job
+		if cmd.Flags().Changed("schedule") { // a crontab that replaces the job could not read its record
+			stateName += ".job"
+		}
 		cluster.UseDefaultStateFolder(stateName)
 	}
 	cfg.Cluster = cluster

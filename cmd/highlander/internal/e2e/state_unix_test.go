@@ -133,6 +133,20 @@ func pauseAndRestart(t *testing.T, home string) string {
 	return said
 }
 
+func TestCrontabReplacesASingleJobWithItsID(t *testing.T) {
+	suite.NeedCI(t)
+	t.Parallel()
+	d, home := deployEmbedded(t), t.TempDir()
+	for _, args := range [][]string{{"--schedule", "@every 1s", "--", "true"}, {"--file", writeFile(t, "crontab", "@every 1s true\n", 0o600)}} {
+		p := prepare(t, append([]string{"cron", "--cluster", d.url("a"), "--id", "shop"}, args...)...)
+		p.cmd.Env = append(p.cmd.Env, "XDG_STATE_HOME=", "HOME="+home)
+		p.start()
+		p.stderr.next("run succeeded")
+		p.signal(syscall.SIGTERM)
+		p.exits(0)
+	}
+}
+
 func TestCronSaysThatARestartForgetsWithoutAFolder(t *testing.T) {
 	suite.NeedCI(t)
 	t.Parallel()
