@@ -6,8 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"highlander"
-	"highlander/internal/ops/problems"
 	"highlander/internal/test/suite"
 )
 
@@ -29,29 +27,6 @@ func expectFinding(t *testing.T, j *Journal, text string, want bool) {
 	violations := Check(j)
 	if got := slices.ContainsFunc(violations, func(v Violation) bool { return strings.Contains(v.Text, text) }); got != want {
 		t.Errorf("a rule reports %q: %v, want %v; the violations are %v\n%v", text, got, want, violations, j)
-	}
-}
-
-// The node extends its leases for the slow worker, so the other worker rides out an outage of almost 49 s.
-func TestCallMayBeDroppedOnlyIfTheChildCanRideTheOutageOut(t *testing.T) {
-	t.Parallel()
-	for outage, isStopped := range map[time.Duration]bool{46 * second: false, 50 * second: true} {
-		j := Play(t, Story{
-			Cluster: Cluster{Kind: Notifying, TTL: 20 * second, RideOut: 40 * second},
-			Program: Program{
-				Workers:  []Worker{{Child: Child{ID: "slow", Shutdown: 20 * second}}, {Child: Child{ID: "fast", Shutdown: second}}},
-				Messages: true,
-			},
-			Replicas: replicasOn("a"),
-			Events:   []Event{{After: 5 * second, Action: Refuse{outage}}},
-			Quiet:    minute,
-		})
-		if got := j.RunsOf("fast")[0].Told != Never; got != isStopped {
-			t.Fatalf("the worker is stopped: %v, want %v\n%v", got, isStopped, j)
-		}
-
-		j.Calls = filter(j.Calls, func(m *Message) bool { return m.ID != "fast" })
-		expectVerdict(t, j, "never hears of", isStopped)
 	}
 }
 
@@ -88,22 +63,6 @@ func TestWaitMayBeginWhenNewNodesFindTheirPredecessorsEnded(t *testing.T) {
 	}
 }
 
-func TestLowerPriorityMayFollowAnOutageOnlyIfABetterHeirHasDied(t *testing.T) {
-	t.Parallel()
-	for priorityOfHeir, isWrong := range map[int]bool{3: false, 1: true} {
-		placement := Placement{Priority: map[Host]int{"a": 2, "b": 0, "c": priorityOfHeir}}
-		j := Play(t, Story{
-			Cluster:  Cluster{Kind: Notifying},
-			Program:  Program{Workers: []Worker{{Child: Child{ID: "worker", Placement: placement}}}},
-			Replicas: replicasOn("a", "b", "c"),
-			Events:   []Event{{After: 10 * second, Action: Kill{Replica: 2}}, {After: second, Action: Refuse{20 * second}}},
-			Quiet:    30 * second,
-		})
-		last(j.Runs).Process = j.Processes[1]
-		expectFinding(t, j, "has a higher priority", isWrong)
-	}
-}
-
 func TestStatusMayShowTheCopyOfADeadNodeOnlyForItsRestAndATTL(t *testing.T) {
 	t.Parallel()
 	j := Play(t, Story{
@@ -122,27 +81,5 @@ func TestStatusMayShowTheCopyOfADeadNodeOnlyForItsRestAndATTL(t *testing.T) {
 	for rest, isWrong := range map[time.Duration]bool{12 * second: false, 3 * second: true} {
 		j.Rests = []Rest{{Node: killed.Node, Span: Span{killed.To, killed.To + rest}}}
 		expectFinding(t, j, "the copies of the crontab", isWrong)
-	}
-}
-
-func TestRecoveryMayBeMissingAfterADowntimeOnlyIfTheFailureWasLost(t *testing.T) {
-	suite.NeedCI(t)
-	t.Parallel()
-	job := Job{Child: Child{ID: "job"}, Every: 30 * second, Takes: 20 * second, Drain: -1}
-	j := Play(t, Story{
-		Cluster:  Cluster{Kind: Embedded, NoPorts: true},
-		Program:  Program{Jobs: []Job{job}, Messages: true},
-		Replicas: replicasOn("a", "b", "c"),
-		Events:   []Event{{After: 30 * second, Action: Downtime{10 * second}}},
-		Quiet:    2 * minute,
-	})
-	run := j.Runs[0]
-	sent := &Message{At: run.To, Process: run.Process, IsImmediate: true}
-	sent.ID, sent.Kind, sent.Failure.Time = job.ID, problems.RunFailed, epoch.Add(run.To)
-	j.Messages = []*Message{sent}
-
-	for _, stored := range []*highlander.Failure{nil, &sent.Failure} {
-		last(j.Snapshots).IDs[0].Failure = stored
-		expectFinding(t, j, "it works again", stored != nil)
 	}
 }

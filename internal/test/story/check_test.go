@@ -35,6 +35,9 @@ var sound = Story{
 // lastSafetyRule is the position in Rules of the last rule that the safety part must check.
 const lastSafetyRule = 3
 
+// settledRuleNumber is the position in Rules of the settled rule.
+const settledRuleNumber = 18
+
 // plantedFaults each change the journal of a sound story into one that a faulty product would leave.
 var plantedFaults = []struct {
 	name  string
@@ -179,6 +182,9 @@ var plantedFaults = []struct {
 		lost := j.RunsOf("edited")[4] // the first tick after the reload
 		j.Runs = slices.DeleteFunc(j.Runs, func(r *Run) bool { return r == lost })
 	}},
+	{"an edited line that loses its history", 8, "its history has", func(j *Journal, _, _ []*Run) {
+		j.Runs = append(j.Runs, j.RunsOf("edited")[0])
+	}},
 	{"a new line that catches up", 8, "catches up", func(j *Journal, _, _ []*Run) {
 		j.RunsOf("added")[0].Tick = minute
 	}},
@@ -216,7 +222,7 @@ var plantedFaults = []struct {
 	{"a message twice", 10, "reported again", func(j *Journal, worker, _ []*Run) {
 		plantMessages(j, worker[0], false, false)
 	}},
-	{"a message without a recovery", 10, "works again", func(j *Journal, worker, _ []*Run) {
+	{"a message without a recovery", settledRuleNumber, "works again", func(j *Journal, worker, _ []*Run) {
 		plantMessages(j, worker[0], false)
 	}},
 	{"a recovery twice", 10, "follows no message", func(j *Journal, worker, _ []*Run) {

@@ -6,6 +6,11 @@
 // makes one from a seed. [Play] runs it and returns a [Journal] of what the children did. [Check]
 // applies the [Rules] to that journal, and sees nothing else of the product.
 //
+// Every story must be safe, and must settle once its faults have stopped. About a third of the drawn stories
+// have one event, and must also have the exact waits, status and messages. So must a fixed story, unless it sets
+// [Story.IsTangled]. A rule allows for an uncertainty only if the manual states it as a limit. Such a predicate's
+// name begins with "may", and its comment names the page. Do not add one for a coincidence of two faults.
+//
 //	go test ./internal/test/story -run DrawnStories -seeds 20000   # seeds 1 to 20000; see also -first-seed
 //	go test ./internal/test/story -run DrawnStories -seed 17 -v    # one story, with its whole journal
 //	go test ./internal/test/story -run DrawnEmbedded -embedded-seeds 500

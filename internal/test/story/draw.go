@@ -27,6 +27,7 @@ var hosts = []Host{"a", "b", "c", "d"}
 func Draw(seed uint64) Story {
 	d := dice{rand.New(rand.NewPCG(seed, 0))}
 	s := d.story(d.cluster())
+	d.finish(&s)
 	s.Program.CallsFail = s.Program.Messages && seed%2 == 0
 	return s
 }
@@ -46,11 +47,12 @@ func (d dice) story(c Cluster) Story {
 	if c.NoPorts {
 		s.Replicas = []Replica{{"a", oldVersion}, {"b", oldVersion}, {"c", oldVersion}}
 	}
+	s.IsTangled = d.chance(70)
 	s.Events = d.events(s)
 
 	// Idle time is cheap only in memory, and only while no process is restarted again and again.
-	s.Quiet = oneOf(d, 1*minute, 1*minute, 2*minute, 2*minute, 3*minute, 6*minute)
-	if c.Kind == InMemory && !slices.ContainsFunc(s.Program.Workers, Worker.mayGiveUp) {
+	s.Quiet = oneOf(d, 1*minute, 1*minute, 1*minute, 2*minute, 3*minute, 6*minute)
+	if c.Kind == InMemory && !slices.ContainsFunc(s.Program.Workers, Worker.endsItsProcess) {
 		s.Quiet = oneOf(d, 3*minute, 5*minute, 5*minute, 10*minute, 15*minute, 70*minute)
 	}
 
@@ -59,7 +61,7 @@ func (d dice) story(c Cluster) Story {
 			s.Program.Workers[i].Tree = d.tree()
 		}
 	}
-	if d.chance(25) {
+	if d.chance(30) {
 		d.addCrontab(&s)
 	}
 	for i, w := range s.Program.Workers {
@@ -75,7 +77,7 @@ func (d dice) story(c Cluster) Story {
 		d.addAccount(&s)
 	}
 	d.addResets(&s)
-	if s.Program.Crontab != nil && d.chance(25) {
+	if s.Program.Crontab != nil && d.chance(30) {
 		d.addLostMount(&s)
 	}
 	if s.Program.Crontab != nil && d.chance(35) {
@@ -86,6 +88,69 @@ func (d dice) story(c Cluster) Story {
 	}
 	d.addTimes(s.Events)
 	return s
+}
+
+// finish decides which rules apply to a story whose events are all drawn.
+func (d dice) finish(s *Story) {
+	if s.IsTangled && len(s.Events) > 1 {
+		s.tangle()
+		return
+	}
+
+	s.IsTangled = false
+	s.Events = []Event{d.onlyEvent(*s)}
+	if slices.ContainsFunc(s.Program.Workers, Worker.endsItsProcess) { // its exits are the event of this story
+		s.Events = nil
+		return
+	}
+	s.Quiet = max(s.Quiet, s.timeToSettle())
+	if s.Cluster.isServer() && slices.ContainsFunc(s.Program.children(), func(c Child) bool { return c.Placement.Preempt != nil }) {
+		s.Quiet = max(s.Quiet, 4*minute) // until placement must have come to rest
+	}
+}
+
+// onlyEvent chooses one of the events of a story, and often delays it until the jobs have run. A lost mount and an
+// edit need a special crontab, so they are preferred if the story has it.
+func (d dice) onlyEvent(s Story) Event {
+	event := oneOf(d, filter(s.Events, Event.standsAlone)...)
+	if crontab := s.Program.Crontab; crontab != nil {
+		switch isEdited := !slices.Equal(crontab.idsIn(oldVersion), crontab.idsIn(newVersion)); {
+		case crontab.needsMount() && d.chance(80):
+			event.Action = Unmount{hosts[0], d.between(20*second, 90*second)}
+		case isEdited && d.chance(30):
+			event.Action = Reload{Version: newVersion, Apart: oneOf(d, 0, 3*second)}
+		}
+	}
+	event.After += oneOf(d, 0, d.between(0, minute), d.between(0, minute))
+	return event
+}
+
+// standsAlone reports whether an event does more than to undo an earlier one.
+func (e Event) standsAlone() bool {
+	switch a := e.Action.(type) {
+	case Request:
+		return a.Verb != Resume
+	case SetAccount:
+		return a.Exists
+	case Reload:
+		return a.Version != oldVersion
+	case Rollout:
+		return a.Version != oldVersion
+	}
+	return true
+}
+
+// tangle leaves a story to the rules of safety and the settled rule. It makes sure that all faults stop, and that
+// the story lasts long enough after that.
+func (s *Story) tangle() {
+	var lastFailure time.Duration
+	for i, w := range s.Program.Workers {
+		if w.endsItsProcess() {
+			s.Program.Workers[i].IsMended = true
+			lastFailure = max(lastFailure, min(w.Fault.After, 3*minute)+20*second)
+		}
+	}
+	s.IsTangled, s.Quiet = true, lastFailure+s.timeToSettle()
 }
 
 type dice struct{ *rand.Rand }

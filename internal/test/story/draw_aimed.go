@@ -11,13 +11,12 @@ import (
 
 // DrawAimed returns a story whose faults come in bursts, overlap, and mostly hit the replica that has run a job
 // last. Each burst begins at a step of that job: the save before a run, the end of a run, an edit of the crontab
-// or a pause. Only the rules of safety apply to it, as the others expect a pause between two events.
+// or a pause.
 func DrawAimed(seed uint64) Story {
 	d := dice{rand.New(rand.NewPCG(seed, 3))}
 	s := Story{
 		Cluster:  Cluster{Kind: oneOf(d, Notifying, Notifying, Polling), TTL: 12 * second, Latency: oneOf(d, 1*ms, 5*ms, 50*ms)},
 		Replicas: []Replica{{"a", oldVersion}, {"b", oldVersion}, {"c", oldVersion}}[:2+d.IntN(2)],
-		Quiet:    20 * second,
 		IsAimed:  true,
 	}
 	h := hunt{dice: d, Story: &s, version: oldVersion}
@@ -41,6 +40,10 @@ func DrawAimed(seed uint64) Story {
 			h.addBurst()
 		}
 	}
+	if h.isPaused { // the settled rule requires no tick of a paused job
+		s.Events = append(s.Events, Event{After: h.between(2*second, 15*second), Action: h.togglePause()})
+	}
+	s.tangle()
 	return s
 }
 
@@ -97,19 +100,27 @@ func (h *hunt) fault() Action {
 }
 
 func (h *hunt) operation() Action {
-	id := h.job.ID
-	if h.Program.Crontab != nil {
-		id = crontabName
-	}
 	switch {
 	case h.Program.Crontab != nil && h.chance(50):
 		h.version = oldVersion + newVersion - h.version
 		return Reload{Version: h.version}
 	case h.chance(40):
-		return Meanwhile{Request{Verb: Move, ID: id}}
+		return Meanwhile{Request{Verb: Move, ID: h.id()}}
 	}
+	return h.togglePause()
+}
+
+// id returns the id that an operator names.
+func (h *hunt) id() string {
+	if h.Program.Crontab != nil {
+		return crontabName
+	}
+	return h.job.ID
+}
+
+func (h *hunt) togglePause() Action {
 	h.isPaused = !h.isPaused
-	return Meanwhile{Request{Verb: map[bool]Verb{true: Pause, false: Resume}[h.isPaused], ID: id}}
+	return Meanwhile{Request{Verb: map[bool]Verb{true: Pause, false: Resume}[h.isPaused], ID: h.id()}}
 }
 
 // Meanwhile begins an outage or a request, and lets the story go on. It first waits until the previous outage,

@@ -20,6 +20,7 @@ func DrawCrowd(seed uint64) Story {
 	c := d.server(oneOf(d, Notifying, Notifying, Polling))
 	c.CrowdSize = oneOf[hooks.CrowdSize](d, 2, 3)
 	s := d.story(c)
+	d.finish(&s)
 	s.Program.CallsFail = s.Program.Messages && seed%2 == 0
 	return s
 }

@@ -21,7 +21,10 @@ type plot struct {
 
 func (d dice) events(s Story) []Event {
 	p := &plot{dice: d, Story: s, replicas: len(s.Replicas), version: oldVersion}
-	events := make([]Event, 1+d.IntN(4))
+	events := make([]Event, 1)
+	if s.IsTangled {
+		events = make([]Event, 1+d.IntN(4))
+	}
 	for i := range events {
 		events[i] = Event{After: d.between(2*second, 40*second), Aim: p.aim(), Action: p.action()}
 	}

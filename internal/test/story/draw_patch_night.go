@@ -14,7 +14,6 @@ func DrawPatchNight(seed uint64) Story {
 		Cluster:  Cluster{Kind: oneOf(d, Notifying, Notifying, Polling), TTL: oneOf(d, 12*second, 12*second, 20*second), Latency: oneOf(d, 0, 1*ms, 5*ms)},
 		Program:  d.soundProgram(oneOf(d, Placement{}, Placement{Priority: map[Host]int{"a": 10}})),
 		Replicas: []Replica{{"a", oldVersion}, {"b", oldVersion}, {"c", oldVersion}}[:2+d.IntN(2)],
-		Quiet:    minute,
 	}
 	s.Program.Messages = true
 
@@ -42,6 +41,7 @@ func DrawPatchNight(seed uint64) Story {
 		s.Program.breakVersion(newVersion)
 		s.Events = append(s.Events, Event{After: after, Action: Deploy{Version: newVersion, Replicas: len(s.Replicas), MinReady: second}})
 	}
+	s.tangle()
 	return s
 }
 

@@ -20,16 +20,6 @@ func (e *evidence) deadRestingNodes(during Span) []*Process {
 	})
 }
 
-// longestRest returns the longest rest that p has stated, or zero if it has never rested.
-func (e *evidence) longestRest(p *Process) (longest time.Duration) {
-	for _, r := range e.Rests {
-		if r.Node == p.Node {
-			longest = max(longest, r.length())
-		}
-	}
-	return longest
-}
-
 // crowdRollCalls returns the spans in which new leases may have been paused after a switch-over, although all
 // nodes were alive. A roll call needs two renewals from each resting node, and the time between them grows with
 // the square of the crowd: see the section Crowds in docs/design/server-protocol.md.
@@ -45,16 +35,4 @@ func (e *evidence) crowdRollCalls() []Span {
 		}
 	}
 	return spans
-}
-
-// effectOf returns when a command may have taken effect. A move to a resting node that has died waits
-// until that node has been silent for a TTL since the command.
-func (e *evidence) effectOf(command *Command) Span {
-	effect := command.Span
-	for _, p := range e.deadRestingNodes(command.Span) {
-		if p.Host == command.Target {
-			effect.To = max(effect.To, e.expiryOf(p, command.To))
-		}
-	}
-	return effect.extended(noticeTime)
 }

@@ -109,8 +109,7 @@ func (c Cluster) timeToStop(child Child) time.Duration {
 // survivableOutage returns the longest outage that must not stop a child: see docs/reference/servers.md.
 func (c Cluster) survivableOutage(child Child) time.Duration {
 	if c.Kind == Embedded {
-		const pingInterval = 500 * time.Millisecond
-		return lapseTime - 2*pingInterval
+		return lapseTime - maxPingAge - redialTime
 	}
 	return c.survivableServerOutage(child, max(time.Second, c.ttl()/16))
 }
@@ -136,6 +135,3 @@ func (c Cluster) reconnectTime() time.Duration {
 	}
 	return 2 * time.Second
 }
-
-// flapFactor returns how many times as long a host waits for its share after some deaths.
-func flapFactor(deaths int) time.Duration { return 1 << min(deaths, 6) }

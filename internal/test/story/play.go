@@ -52,6 +52,7 @@ type world struct {
 	outage, request sync.WaitGroup // see Meanwhile
 
 	hasAccount atomic.Bool
+	isQuiet    atomic.Bool // all events are over
 }
 
 func (w *world) play(s Story) *Journal {
@@ -75,6 +76,7 @@ func (w *world) play(s Story) *Journal {
 	w.outage.Wait()
 	w.request.Wait()
 	from := now()
+	w.isQuiet.Store(true)
 	time.Sleep(s.Quiet)
 	w.takeSnapshot()
 	w.record(func(j *Journal) { j.Quiet = Span{from, now()} })

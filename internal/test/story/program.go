@@ -80,6 +80,9 @@ type Worker struct {
 	// do not know it, so it is not drawn.
 	FaultEnds time.Duration
 
+	// IsMended makes the runs that start in the quiet time sound. Only the settled rule knows it.
+	IsMended bool
+
 	// TreeBackoff is its Child.Backoff in the innermost supervisor. It must have no health check.
 	TreeBackoff time.Duration
 }
@@ -98,8 +101,10 @@ func (w Worker) exitsTooFast() bool {
 	return w.exits() && w.Fault.After*time.Duration(w.maxRestarts()) <= highlander.DefaultWindow
 }
 
-// mayGiveUp reports whether its Serve may return highlander.ErrTooManyRestarts.
-func (w Worker) mayGiveUp() bool { return w.Backoff == 0 && w.TreeBackoff == 0 && w.exitsTooFast() }
+// endsItsProcess reports whether its fault makes its Serve return highlander.ErrTooManyRestarts.
+func (w Worker) endsItsProcess() bool {
+	return w.Backoff == 0 && w.TreeBackoff == 0 && w.exitsTooFast()
+}
 
 // Job is a child that runs on a schedule.
 type Job struct {

@@ -38,8 +38,8 @@ func (c causesRule) workerHadToStop(w Worker, r *Run) bool {
 		return r.CheckFailed
 	case highlander.ErrMoved:
 		asked := c.whenAsked(w.Child, r, r.Told)
-		return c.wasAsked(Move, r.ID, asked) || c.mayTry(r.Process, asked) || c.mayBeSick(r.Process, r.Told) ||
-			c.mayPreempt(w.Child, r, asked) || c.maySpread(w.Child, r, asked)
+		return c.wasAsked(Move, r.ID, asked) || c.hasRivalOnTrial(r.Process, asked) ||
+			c.isPreempted(w.Child, r, asked) || c.isOverloaded(w.Child, r, asked)
 	}
 	return c.hadToLoseLease(w.Child, r)
 }

@@ -8,8 +8,8 @@ import (
 	"highlander"
 )
 
-// mayPreempt reports whether a process with a higher priority was next, and had waited long enough.
-func (c causesRule) mayPreempt(child Child, r *Run, asked Span) bool {
+// isPreempted reports whether a process with a higher priority was next, and had waited long enough.
+func (c causesRule) isPreempted(child Child, r *Run, asked Span) bool {
 	return slices.ContainsFunc(c.rivals(child, r, asked), func(p *Process) bool {
 		after := child.Placement.Preempt[p.Host]
 		return after > 0 &&
@@ -19,8 +19,8 @@ func (c causesRule) mayPreempt(child Child, r *Run, asked Span) bool {
 	})
 }
 
-// maySpread reports whether a process that had waited for the quiet time held two ids fewer.
-func (c causesRule) maySpread(child Child, r *Run, asked Span) bool {
+// isOverloaded reports whether a process that had waited for the quiet time held two ids fewer.
+func (c causesRule) isOverloaded(child Child, r *Run, asked Span) bool {
 	if !child.Placement.Spread {
 		return false
 	}
@@ -86,21 +86,19 @@ func (c causesRule) isOutranked(child Child, p, holder *Process, during Span) bo
 	during.From -= handOverTime
 	return slices.ContainsFunc(c.Processes, func(better *Process) bool {
 		return better != holder &&
-			!c.mayBeIneligible(child, better, during) &&
+			!c.failsCheck(child, better, during) &&
 			child.Placement.compare(better, p) > 0 &&
 			better.serving().covers(during) &&
-			c.outageOf(better, during) == nil &&
+			c.outageOf(better, Span{0, during.To}) == nil &&
 			!c.mayGoLast(child, better, during)
 	})
 }
 
-// mayGoLast reports whether a process, or an earlier one of its host, may have given the id up.
-func (c causesRule) mayGoLast(child Child, p *Process, during Span) bool {
-	if c.isTroubled(child.ID) || c.deathsOf(p.Host) >= 2 {
-		return true
-	}
-	return slices.ContainsFunc(c.runs[child.ID], func(r *Run) bool {
-		return r.Process == p && r.extended(goLastTime).overlaps(during)
+// mayGoLast reports whether a process may go last for an id at some time in a span, which status does not show: see
+// "After moves and failures" in docs/reference/placement.md.
+func (e *evidence) mayGoLast(child Child, p *Process, during Span) bool {
+	return e.isTroubled(child.ID) || slices.ContainsFunc(e.runs[child.ID], func(r *Run) bool {
+		return r.Process == p && r.Cause != highlander.ErrLeaseLost && r.extended(goLastTime).overlaps(during)
 	})
 }
 

@@ -38,7 +38,7 @@ func (c *crontabRule) checkPauseShown(s Snapshot) {
 			jobsShown += p.Count
 		}
 	}
-	pausedAlone := filter(c.program.Crontab.Lines, func(l Line) bool { return c.mayBePaused(l.Job, Span{s.At, s.At}) })
+	pausedAlone := filter(c.program.Crontab.Lines, func(l Line) bool { return c.hasPause(l.Job, Span{s.At, s.At}) })
 	if !isShown || jobsShown > len(pausedAlone) {
 		c.failf(crontabName, s.At, "it is paused; status shows that: %t, and lists %d paused jobs", isShown, jobsShown)
 	}

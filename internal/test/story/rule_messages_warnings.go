@@ -27,20 +27,20 @@ func (c messagesRule) checkWarnings() {
 			c.failf(m.ID, m.At, "--notify hears of the end of the warning %q alone", m.Kind)
 		case before != nil && before.IsRecovery == m.IsRecovery && !c.mayBeUnsaved(before):
 			c.failf(m.ID, m.At, "--notify hears of the warning %q again, after %s", m.Kind, clock(before.At))
-		case !m.IsRecovery && !c.mayHaveLasted(m):
+		case !m.IsRecovery && !c.hasLasted(m):
 			c.failf(m.ID, m.At, "--notify hears of the warning %q, which has not lasted", m.Kind)
 		}
 	}
 	c.checkLastingWarningIsSent()
 }
 
-// mayHaveLasted reports whether status has shown a warning whenever it was asked in the time before a call.
-func (c messagesRule) mayHaveLasted(m *Message) bool {
+// hasLasted reports whether status has shown a warning whenever it was asked in the time before a call.
+func (c messagesRule) hasLasted(m *Message) bool {
 	if m.Kind == problems.RanTwice || m.Kind == problems.HeldTwice {
 		return true
 	}
 	if m.Kind == problems.Interrupted {
-		return c.mayBeInterrupted(m.At)
+		return c.mayLookBack(m.Kind, m.At)
 	}
 	during := Span{m.At - warnAfter + callDelay, m.At - callDelay}
 	lacksIt := func(s Snapshot) bool { return during.contains(s.At) && s.Err == nil && !s.shows(m.Kind) }

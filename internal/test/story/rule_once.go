@@ -32,7 +32,7 @@ func (c onceRule) check() {
 	for _, job := range c.program.Jobs {
 		for _, attempts := range c.attemptsByTick(job) {
 			for n := 1; n < len(attempts); n++ {
-				if previous, next := attempts[n-1], attempts[n]; !c.mayRepeat(job, attempts[:n], next) {
+				if previous, next := attempts[n-1], attempts[n]; !c.isRetryOrRerun(job, attempts[:n], next) {
 					c.failf(job.ID, next.From, "tick %s starts again after attempt %d has %s", clock(next.Tick), n, previous.outcome())
 				}
 			}
@@ -97,8 +97,8 @@ func (c onceRule) checkDaemon(run *Run) {
 	}
 }
 
-// mayRepeat reports whether a tick may start again after some attempts.
-func (c onceRule) mayRepeat(job Job, attempts []*Run, next *Run) bool {
+// isRetryOrRerun reports whether the job's options ask for a tick to start again after some attempts.
+func (c onceRule) isRetryOrRerun(job Job, attempts []*Run, next *Run) bool {
 	previous := last(attempts)
 	if previous.isFailure() && c.countFailures(job, attempts[:len(attempts)-1]) < job.Retries {
 		return true

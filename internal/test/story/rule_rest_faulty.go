@@ -70,7 +70,7 @@ func (c restRule) checkFindsSoundNode(child Child, round, idle time.Duration) {
 
 	// At first, the sound node may go last too.
 	goesLast := goLastTime
-	if slices.ContainsFunc(c.survivors(child), func(p *Process) bool { return child.isSoundOn(p) && c.mayInherit(child, p) }) {
+	if slices.ContainsFunc(c.survivors(child), func(p *Process) bool { return child.isSoundOn(p) && c.hasFailedOn(child, p.Host) }) {
 		goesLast = failedLastTime
 	}
 	limit := c.cluster.ttl() + max(goesLast, (failedTickLimit+1)*idle) + round
@@ -89,11 +89,8 @@ func (c restRule) checkFindsSoundNode(child Child, round, idle time.Duration) {
 	}
 }
 
-// mayInherit reports whether a process may go last because of other processes of its host.
-func (c restRule) mayInherit(child Child, p *Process) bool {
-	return c.deathsOf(p.Host) >= 2 || slices.ContainsFunc(c.runs[child.ID], func(r *Run) bool {
-		return r.Process.Host == p.Host && r.isFailure()
-	})
+func (c restRule) hasFailedOn(child Child, host Host) bool {
+	return slices.ContainsFunc(c.runs[child.ID], func(r *Run) bool { return r.Process.Host == host && r.isFailure() })
 }
 
 // checkReturnsAreRare limits how often faulty nodes take a child back from a sound one: each

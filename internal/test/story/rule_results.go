@@ -24,19 +24,19 @@ func (c resultsRule) check() {
 	}
 }
 
-// checkAllHeard requires a call for each result in a snapshot, unless its holder may have died or lost
-// the cluster while it saved that result.
+// checkAllHeard requires a call for each result in a snapshot, if no process has died or lost the
+// cluster since its tick.
 func (c resultsRule) checkAllHeard(job Job, s Snapshot, heard []*Heard) {
 	status, _ := cron.DecodeStatus(s.Status(job.ID).Checkpoint) // recordsRule reports an error
 	for _, result := range status.Results {
 		saving := Span{c.tickOf(result.Tick), s.At}
-		mayBeLost := c.wasAsked(Expire, job.ID, saving) || slices.ContainsFunc(c.Processes, func(p *Process) bool {
+		hadFault := c.wasAsked(Expire, job.ID, saving) || slices.ContainsFunc(c.Processes, func(p *Process) bool {
 			return p.Killed && saving.contains(p.To) || c.outageOf(p, saving) != nil
 		})
 		isHeard := slices.ContainsFunc(heard, func(h *Heard) bool {
 			return h.Tick.Equal(result.Tick) && h.Outcome == result.Outcome && h.At <= s.At+noticeTime
 		})
-		if !isHeard && !mayBeLost {
+		if !isHeard && !hadFault {
 			c.failf(job.ID, s.At, "OnResult has not heard that tick %s has %s", clock(saving.From), result.Outcome)
 		}
 	}

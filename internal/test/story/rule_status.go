@@ -70,7 +70,7 @@ func (c statusRule) checkWorkerStatus(w Worker, s status) {
 	case w.failsRarely() && s.Failure != nil && s.Failure.InRow > 1:
 		c.failf(w.ID, s.at, "it fails rarely, but status shows %+v", *s.Failure)
 	case s.problem.Kind == problems.InterruptedOften: // see checkInterruptions
-	case c.isSound(w, runs, s) && (s.isError() || s.problem.Kind == problems.Unsteady):
+	case c.isSound(w, runs, s.at) && (s.isError() || s.problem.Kind == problems.Unsteady):
 		c.failf(w.ID, s.at, "it has worked since %s, but status shows %q", clock(latest.From), s.problem.Text())
 	}
 }

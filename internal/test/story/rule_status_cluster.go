@@ -28,6 +28,10 @@ func (c statusRule) checkClusterStatus() {
 		c.checkSpareHost(s)
 	}
 
+	c.checkNoClusterProblem()
+}
+
+func (c statusRule) checkNoClusterProblem() {
 	end := last(c.Snapshots)
 	for _, p := range end.problems() {
 		if !c.cluster.isServer() && slices.Contains(clusterProblems, p.Kind) {

@@ -23,7 +23,7 @@ func isOfInterruptions(kind problems.Kind) bool {
 func (c statusRule) checkInterruptions(s status) {
 	isQuiet := s.problem.Kind == "" || s.problem.Kind == problems.NoStandby
 	switch {
-	case isOfInterruptions(s.problem.Kind) && !c.mayBeInterrupted(s.at):
+	case isOfInterruptions(s.problem.Kind) && !c.mayLookBack(s.problem.Kind, s.at):
 		c.failf(s.ID, s.at, "no series of outages explains %q", s.problem.Text())
 	case isQuiet && c.keepsBeingInterrupted(s):
 		c.failf(s.ID, s.at, "it keeps being interrupted, but status shows %q", s.problem.Text())
@@ -43,23 +43,21 @@ func (c statusRule) keepsBeingInterrupted(s status) bool {
 	})
 }
 
-// mayBeInterrupted reports whether an id may have lost at least two leases by t. The latest loss must be
-// recent, and at least one loss must have a cause other than a kill.
-func (e *evidence) mayBeInterrupted(t time.Duration) bool {
+// mayLookBack reports whether a kind of problem may be shown at t for a sound child, because a series of faults has
+// recently cost it several leases: see "crash loop" and "keeps being interrupted" in docs/operate/troubleshooting.md.
+func (e *evidence) mayLookBack(kind problems.Kind, t time.Duration) bool {
 	var faults []Span
-	for _, o := range e.Outages {
+	for _, o := range filter(e.Outages, func(o *Outage) bool { return o.From <= t }) {
 		faults = append(faults, e.untilReconnected(o))
 	}
-	for _, command := range filter(e.Commands, func(command *Command) bool { return command.Verb == Expire }) {
+	for _, command := range filter(e.Commands, func(command *Command) bool { return command.Verb == Expire && command.From <= t }) {
 		faults = append(faults, command.Span)
 	}
-	faults = filter(faults, func(s Span) bool { return s.From <= t })
-	if len(faults) == 0 {
-		return false
-	}
-
+	hadOutage := len(faults) > 0
 	for _, p := range filter(e.Processes, func(p *Process) bool { return p.Killed && p.To <= t }) {
 		faults = append(faults, Span{p.To, p.To})
 	}
-	return len(faults) > 1 && slices.ContainsFunc(faults, Span{t - interruptionGap - messageDelay, t}.overlaps)
+
+	isSeries := isOfInterruptions(kind) && hadOutage && len(faults) > 1 || kind == problems.CrashLoop && len(faults) >= crashLoopFailures
+	return isSeries && slices.ContainsFunc(faults, Span{t - interruptionGap - messageDelay, t}.overlaps)
 }

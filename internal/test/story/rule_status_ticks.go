@@ -17,8 +17,8 @@ type scheduled struct {
 	status
 	runs []*Run // those that have started by then
 
-	mayBePaused func(Span) bool
-	isCalm      func(Span) bool
+	hasPause func(Span) bool
+	isCalm   func(Span) bool
 }
 
 // checkLostTicks is the rule that status shows every lost tick, and warns of a job that keeps losing them.
@@ -37,8 +37,8 @@ func (c statusRule) scheduledIn(s Snapshot, statusOf func(id string) status) (al
 	for _, job := range c.program.Jobs {
 		all = append(all, scheduled{
 			Line: Line{Job: job}, status: statusOf(job.ID), runs: c.runsBefore(job.ID, s.At),
-			mayBePaused: func(during Span) bool { return c.mayBePaused(job, during) },
-			isCalm:      func(during Span) bool { return c.isCalm(job.ID, during) },
+			hasPause: func(during Span) bool { return c.hasPause(job, during) },
+			isCalm:   func(during Span) bool { return c.isCalm(job.ID, during) },
 		})
 	}
 	// If the crontab is stuck on its check, that one error covers all its lines.
@@ -47,14 +47,14 @@ func (c statusRule) scheduledIn(s Snapshot, statusOf func(id string) status) (al
 	}
 
 	for _, line := range c.program.Crontab.Lines {
-		listed := filter(s.IDs, func(id highlander.IDStatus) bool { return strings.HasPrefix(id.ID, jobset.JobID(crontabName, line.ID)) })
-		if line.Only != 0 || len(listed) != 1 { // a line has two ids while it is being replaced
+		listed, ok := s.statusOfLine(line)
+		if line.Only != 0 || !ok {
 			continue
 		}
 		all = append(all, scheduled{
-			Line: line, status: statusOf(listed[0].ID), runs: c.runsBefore(line.ID, s.At),
-			mayBePaused: func(during Span) bool { return c.lineMayBePaused(line, during) },
-			isCalm:      func(during Span) bool { return c.isCalm(crontabName, during) && c.isCalm(line.ID, during) },
+			Line: line, status: statusOf(listed.ID), runs: c.runsBefore(line.ID, s.At),
+			hasPause: func(during Span) bool { return c.lineHasPause(line, during) },
+			isCalm:   func(during Span) bool { return c.isCalm(crontabName, during) && c.isCalm(line.ID, during) },
 		})
 	}
 	return all
@@ -63,7 +63,7 @@ func (c statusRule) scheduledIn(s Snapshot, statusOf func(id string) status) (al
 // isSettled reports whether one holder has served the job, without a pause, from a time until the snapshot.
 func (job scheduled) isSettled(from time.Duration) bool {
 	during := Span{from, job.at}
-	return job.Holder.Node != "" && job.Holder.Since.Sub(epoch) < from && job.isCalm(during) && !job.mayBePaused(during)
+	return job.Holder.Node != "" && job.Holder.Since.Sub(epoch) < from && job.isCalm(during) && !job.hasPause(during)
 }
 
 // checkLostTickShown requires an error or a line of news for a recent tick that can no longer start.
@@ -85,8 +85,7 @@ func (c statusRule) checkLostTickShown(job scheduled) {
 	replaced := (job.at - handOverTime).Truncate(job.Every) - job.Every
 	for tick := replaced; tick > max(job.runs[0].Tick, replaced-recentTicks*job.Every); tick -= job.Every {
 		hasStarted := slices.ContainsFunc(job.runs, func(r *Run) bool { return r.Tick == tick })
-		mayBeInterrupted := c.mayBeLost(job.Job, tick) || c.mayBeLostToEdit(job.Line, tick)
-		if !hasStarted && !isShown && !mayBeInterrupted && !job.mayBePaused(Span{tick, job.at}) {
+		if !hasStarted && !isShown && !c.mayBeLost(job.Job, tick) && !job.hasPause(Span{tick, job.at}) {
 			c.failf(job.Line.ID, job.at, "tick %s is lost, but status shows only %q", clock(tick), job.problem.Text())
 		}
 	}
@@ -106,9 +105,9 @@ func (c statusRule) checkSkipping(job scheduled) {
 		}
 	}
 
-	mayHaveSkipped := filter(job.runs, func(r *Run) bool { return outlasts(r, -noticeTime) || r.From > job.tickAfter(r.Tick) })
-	if isWarned && len(mayHaveSkipped) < 2 && job.isCalm(Span{0, job.at}) {
-		c.failf(job.Line.ID, job.at, "%d runs have outlasted a tick, but status shows %q", len(mayHaveSkipped), job.problem.Text())
+	overlong := filter(job.runs, func(r *Run) bool { return outlasts(r, -noticeTime) || r.From > job.tickAfter(r.Tick) })
+	if isWarned && len(overlong) < 2 && job.isCalm(Span{0, job.at}) {
+		c.failf(job.Line.ID, job.at, "%d runs have outlasted a tick, but status shows %q", len(overlong), job.problem.Text())
 	}
 }
 

@@ -38,7 +38,7 @@ func (c triggerRule) checkWait(job Job, w *Wait) {
 	switch {
 	case w.To == Never:
 	case w.Err != nil:
-		if !c.mayGiveUp(job, w.To) {
+		if !c.hasTimedOut(job, w.To) {
 			c.failf(job.ID, w.To, "the wait ends without an outcome: %v", w.Err)
 		}
 	case !asked.contains(c.tickOf(w.Result.Tick)):
@@ -64,11 +64,11 @@ func (c triggerRule) checkOutcome(job Job, w *Wait, r *Run) {
 	}
 }
 
-// mayGiveUp reports whether a wait may end at t without an outcome. It may if no node could run the job for
-// waitVacancy, or if the cluster did not answer for waitOutage.
-func (c triggerRule) mayGiveUp(job Job, t time.Duration) bool {
+// hasTimedOut reports whether, at t, no node could run the job for waitVacancy, or the cluster has not answered
+// for waitOutage.
+func (c triggerRule) hasTimedOut(job Job, t time.Duration) bool {
 	vacancy, silence := Span{t - waitVacancy, t}, Span{t - waitOutage + waitLag, t - waitLag}
-	canRun := func(p *Process) bool { return p.serving().covers(vacancy) && !c.mayBeIneligible(job.Child, p, vacancy) }
+	canRun := func(p *Process) bool { return p.serving().covers(vacancy) && !c.failsCheck(job.Child, p, vacancy) }
 	return !slices.ContainsFunc(c.Processes, canRun) ||
 		slices.ContainsFunc(c.Outages, func(o *Outage) bool { return o.Only == nil && c.untilReconnected(o).covers(silence) })
 }

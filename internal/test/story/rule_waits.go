@@ -117,8 +117,8 @@ func (c waitsRule) checkRestarts(w Worker) {
 			state.inRow, state.recent = 0, nil
 		}
 		ridesOut := c.cluster.RideOut > 0 && c.outageOf(r.Process, Span{r.To, r.To}) != nil
-		mayWait := ridesOut || c.mayBeIneligible(w.Child, r.Process, Span{r.To, r.To})
-		if atOnce && !restarted && r.To < min(r.Process.Stopping, c.Quiet.To) && !mayWait {
+		isHeldUp := ridesOut || c.failsCheck(w.Child, r.Process, Span{r.To, r.To})
+		if atOnce && !restarted && r.To < min(r.Process.Stopping, c.Quiet.To) && !isHeldUp {
 			c.failf(w.ID, r.To, "it does not restart at once on %v after %d failures in a row", r.Process, state.inRow)
 		}
 	}
@@ -143,7 +143,7 @@ func (c waitsRule) checkEscalation(w Worker) {
 		waits := func(p *Process) bool {
 			waiting := Span{first.From - c.cluster.ttl() - handOverTime, r.From}
 			return p.serving().covers(waiting) && c.outageOf(p, waiting) == nil && c.outageOf(r.Process, waiting) == nil &&
-				w.isEligible(p.Replica) && !c.mayBeIneligible(w.Child, p, waiting) &&
+				w.isEligible(p.Replica) && !c.failsCheck(w.Child, p, waiting) &&
 				!slices.ContainsFunc(runs[:i+1], func(r *Run) bool { return r.Process == p })
 		}
 		if first.Token == r.Token && slices.ContainsFunc(c.Processes, waits) {

@@ -43,7 +43,7 @@ func (p *process) wrapWorker(w Worker) highlander.Service {
 		run := p.beginRun(ctx, w.ID)
 		current.Store(run)
 		symptom := w.Fault.on(p.Replica)
-		if w.FaultEnds > 0 && run.From > p.From+w.FaultEnds {
+		if w.FaultEnds > 0 && run.From > p.From+w.FaultEnds || w.IsMended && p.isQuiet.Load() {
 			symptom = Healthy
 		}
 		switch symptom {

@@ -181,7 +181,8 @@ func TestRevertedEditMissesAQueuedTick(t *testing.T) {
 			{After: 5 * second, Action: Join{"c", oldVersion}},
 			{After: 5 * second, Action: Leave{}},
 		},
-		Quiet: 2 * minute,
+		Quiet:     2 * minute,
+		IsTangled: true,
 	}, func(t *testing.T, j *Journal) {
 		if r := j.RunsOf("queued")[0]; r.Tick != 2*minute || r.CrontabVersion != oldVersion {
 			t.Errorf("the first run has tick %s and version %d", clock(r.Tick), r.CrontabVersion)

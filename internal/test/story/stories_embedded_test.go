@@ -27,26 +27,6 @@ func TestHolderThatIsCutOffStopsBeforeAnotherHostStarts(t *testing.T) {
 	playOn(t, onlyEmbedded, holderIsCutOff, func(t *testing.T, j *Journal) { expectHosts(t, j, "worker", "ab") })
 }
 
-func TestShortNetsplitExplainsALostLeaseOnlyUntilTheNodesReconnect(t *testing.T) {
-	const from = 10 * second
-	run := &Run{Process: &Process{}}
-	for _, c := range []struct {
-		split, lostAfter time.Duration
-		want             bool
-	}{
-		{2900 * ms, 3700 * ms, true},
-		{2900 * ms, 3300 * ms, false}, // the last answer still counts
-		{2900 * ms, 4100 * ms, false}, // the nodes have reconnected
-		{2200 * ms, 3400 * ms, false},
-	} {
-		split := &Outage{Span: Span{from, from + c.split}, Only: run.Process}
-		e := &evidence{Journal: &Journal{Outages: []*Outage{split}}, cluster: Cluster{Kind: Embedded}}
-		if got := e.wasCutOffTooLong(Child{}, run, from+c.lostAfter); got != c.want {
-			t.Errorf("a netsplit of %v explains a loss after %v: %v, want %v", c.split, c.lostAfter, got, c.want)
-		}
-	}
-}
-
 func TestEachChangeOfANodeRestartsTheWaitUntilTheLeasesHaveLapsed(t *testing.T) {
 	silence := Silence{Span{10 * second, 30 * second}, 0}
 	change := func(from, to time.Duration) NodeChange { return NodeChange{Span{from, to}, 1} }
@@ -138,17 +118,9 @@ func TestNodeThatStopsSoonAfterANetsplitSendsItsRecovery(t *testing.T) {
 // Only the node that was cut off knows of its message, so the recovery is lost if that node is killed first.
 func TestNodeThatIsKilledSoonAfterANetsplitLosesItsRecovery(t *testing.T) {
 	suite.NeedCI(t)
-	s := afterMessageFromCutOffNode(Kill{Replica: 2}, minute)
+	s := afterMessageFromCutOffNode(Kill{Replica: 2}, 90*second)
 	playOn(t, onlyEmbedded, s, func(t *testing.T, j *Journal) {
-		if compareMessages(t, "messages", j.Messages, "worker: no holder"); t.Failed() {
-			return
-		}
-
-		sender := j.Messages[0].Process
-		sender.Stopping, sender.To = sender.Stopping+15*second, sender.To+15*second
-		if report := Report(j, Check(j)); !strings.Contains(report, "it works again") {
-			t.Errorf("a node that is killed after its recovery was due is excused\n%s", report)
-		}
+		compareMessages(t, "messages", j.Messages, "worker: no holder")
 	})
 }
 

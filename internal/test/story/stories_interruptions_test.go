@@ -43,6 +43,26 @@ func TestCleanHandOverAfterRestartsOfTheServerBlamesNoHost(t *testing.T) {
 	}
 }
 
+// The first messages are about the interruptions. They must not hide the error of the release from --notify.
+func TestBrokenReleaseAfterOutagesIsReportedWithItsError(t *testing.T) {
+	for name, program := range map[string]Program{
+		"crash loop": {Workers: []Worker{{Child: Child{ID: "mailer"}}}},
+		"failed run": {Jobs: []Job{{Child: Child{ID: "report"}, Every: 30 * second, Takes: 28 * second}}},
+	} {
+		program.breakVersion(newVersion)
+		outage := Event{After: 25 * second, Action: Refuse{15 * second}}
+		deploy := Event{After: 25 * second, Action: Deploy{Version: newVersion, Replicas: 3, MinReady: second}}
+		s := incidentOf(program, outage, outage, outage, outage, deploy)
+		t.Run(name, func(t *testing.T) {
+			playOn(t, servers, s, func(t *testing.T, j *Journal) {
+				if len(j.Calls) < 2 || isOfFault(j.Calls[0]) || !isOfFault(last(j.Calls)) || last(j.Calls).IsRecovery {
+					t.Error("want a call about the interruptions, and then one with the error")
+				}
+			})
+		})
+	}
+}
+
 func TestIDThatWasNeverHeldOutlastsAServerThatRefusesWrites(t *testing.T) {
 	nowhere := Program{Workers: []Worker{{Child: Child{ID: "mailer", Ineligible: hosts}}}}
 	besideAnother := Program{Workers: slices.Concat(nowhere.Workers, placedWorker(prefersA).Workers)}

@@ -63,7 +63,8 @@ func TestMoveToADeadRestingNodeLeavesNoGap(t *testing.T) {
 			{After: 2 * second, Action: Kill{Replica: 4}},
 			{After: 7 * second, Action: Request{Verb: Move, ID: "worker", To: "e"}},
 		},
-		Quiet: minute,
+		Quiet:     2 * minute,
+		IsTangled: true,
 	}, func(t *testing.T, j *Journal) {
 		runs := j.RunsOf("worker")
 		if err := last(j.Commands).Err; err != nil || len(runs) != 2 {

@@ -37,6 +37,9 @@ func playOn(t *testing.T, kinds []Kind, s Story, expect func(*testing.T, *Journa
 		t.Run(string(kind), func(t *testing.T) {
 			s.Cluster.Kind = kind
 			journal := Play(t, s)
+			if _, ok := journal.settled(); s.IsTangled && !ok {
+				t.Error("neither the exact rules nor the settled rule apply; lengthen the quiet time")
+			}
 			if violations := Check(journal); len(violations) > 0 {
 				t.Fatal(Report(journal, violations))
 			}

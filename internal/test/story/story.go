@@ -16,6 +16,9 @@ type Story struct {
 	Events   []Event       // each begins after the one before it has ended
 	Quiet    time.Duration // after the last event
 	IsAimed  bool          // see DrawAimed
+
+	// IsTangled says that the effects of its events may coincide. The exact rules then do not apply: see [Rules].
+	IsTangled bool
 }
 
 // Cluster says where the leases are kept.

@@ -36,6 +36,7 @@ type process struct {
 	crontab  *jobset.Set    // nil if the program has none
 	trial    *rollout.Trial // nil unless a worker has Revisions
 	tryMark  tryMark
+	isQuiet  *atomic.Bool // of the world
 	crash    func()
 	killed   atomic.Bool
 	alive    context.Context // ends when the process is killed, or exits because of an overrun
@@ -70,7 +71,7 @@ func (w *world) nodeName(host Host) string {
 
 // runProcess serves the program until ctx ends, or until one Serve returns.
 func (s *supervisor) runProcess(ctx context.Context) {
-	p := &process{recorder: &s.world.recorder}
+	p := &process{recorder: &s.world.recorder, isQuiet: &s.world.isQuiet}
 	p.tryMark = tryMark{s.world.markOf(s.Replica), &p.killed}
 	p.alive, p.end = context.WithCancel(context.Background())
 	defer p.end()
