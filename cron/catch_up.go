@@ -18,7 +18,8 @@ const dayOverCause = "no node could start it on its own day; a run now sees toda
 
 // isTooLate reports whether the run for tick must not start at now.
 func (m *stateMachine) isTooLate(tick, now time.Time) bool {
-	return m.plan.MaxLate > 0 && now.Sub(tick) > m.plan.MaxLate || m.isDayOver(tick, now)
+	exceedsMaxLate := m.plan.MaxLate > 0 && now.Sub(tick) > m.plan.MaxLate
+	return exceedsMaxLate || tick.Before(m.catchUpFrom) || m.isDayOver(tick, now)
 }
 
 // isDayOver reports whether a command misses tick because its day is over. A tick that has entered

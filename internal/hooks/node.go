@@ -10,8 +10,8 @@ import (
 // writeCheckTimeout is less than the time-out of a Kubernetes probe, a second by default.
 const writeCheckTimeout = 500 * time.Millisecond
 
-// Node is the part of a highlander.Cluster that only Highlander's own packages use. A cluster sets the
-// exported fields, except MustExit, when it is created. The methods may be called concurrently.
+// Node is the part of a highlander.Cluster that only Highlander's own packages use. The exported
+// fields, except MustExit, are set before the node serves anything. The methods may be called concurrently.
 type Node struct {
 	// Publish replaces the highlander.Member.Hint of the node, and does not wait for the cluster. Its calls do
 	// not overlap.
@@ -22,6 +22,9 @@ type Node struct {
 
 	// JobRefusal says why the node must not run scheduled jobs, or is nil.
 	JobRefusal error
+
+	// CatchUpFrom is the earliest tick that a job may start late, if the node's records may be outdated.
+	CatchUpFrom time.Time
 
 	// AwaitWrite implements [Node.CheckWrite]. It is nil in a cluster without a server.
 	AwaitWrite func(context.Context) error

@@ -133,6 +133,26 @@ func pauseAndRestart(t *testing.T, home string) string {
 	return said
 }
 
+func TestOutdatedDefaultFolderRepeatsNoTick(t *testing.T) {
+	suite.NeedCI(t)
+	t.Parallel()
+	d, home, ticks := deployEmbedded(t), t.TempDir(), filepath.Join(t.TempDir(), "ticks")
+	for _, home := range []string{home, t.TempDir(), home} {
+		p := prepare(t, "cron", "--cluster", d.url("a"), "--id", "report", "--schedule", "@every 4s", "--", "sh", "-c", "echo $HIGHLANDER_TICK >>"+ticks)
+		p.cmd.Env = append(p.cmd.Env, "XDG_STATE_HOME=", "HOME="+home)
+		p.start()
+		p.stderr.next("run succeeded")
+		p.signal(syscall.SIGTERM)
+		p.exits(0)
+	}
+
+	text, err := os.ReadFile(ticks)
+	must(t, err)
+	if all := strings.Fields(string(text)); len(slices.Compact(slices.Clone(all))) != len(all) {
+		t.Errorf("a tick has run twice: %q", all)
+	}
+}
+
 func TestCrontabReplacesASingleJobWithItsID(t *testing.T) {
 	suite.NeedCI(t)
 	t.Parallel()

@@ -48,7 +48,7 @@ func (c *Cluster) useDefaultStateFolder(name string, storageOf func(dir string) 
 	case local:
 	}
 	c.gossip.State, c.gossip.StateOptional = filepath.Join(dir, escapeName(cluster), folderName(name)), true
-	c.hasTemporaryState = kind == temporary
+	c.hasDefaultState, c.hasTemporaryState = true, kind == temporary
 }
 
 // stateHome returns the user's state directory by the XDG rules, or "" if the user has none. The

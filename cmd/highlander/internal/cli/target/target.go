@@ -28,6 +28,7 @@ type Cluster struct {
 	server *store.Cluster // nil: the nodes themselves keep the leases
 	gossip gossip.Config  // without a server
 
+	hasDefaultState   bool // see UseDefaultStateFolder
 	hasTemporaryState bool // the default state folder may not last
 }
 
@@ -126,7 +127,7 @@ func (c *Cluster) Join(ctx context.Context) (joined highlander.Cluster, guarded 
 		guarded.Session = guard.Session{Server: c.url, Node: c.server.Node()}
 		return c.server, guarded, nil
 	}
-	cfg := c.gossip
+	cfg, began := c.gossip, time.Now()
 	port, err := cfg.Listen()
 	if err != nil {
 		return nil, guarded, plainError{err}
@@ -135,6 +136,11 @@ func (c *Cluster) Join(ctx context.Context) (joined highlander.Cluster, guarded 
 	node, err := gossip.Join(ctx, cfg)
 	if err != nil {
 		return nil, guarded, plainError{err}
+	}
+	// Nobody has chosen the default folder, so the jobs may have run without it, as under another user. Only a
+	// quorum would have kept them from that.
+	if c.hasDefaultState && !c.HasQuorum() {
+		hooks.NodeOf(node).CatchUpFrom = began
 	}
 	if c.hasTemporaryState {
 		hooks.NodeOf(node).NewHintPart()(temporaryStateHint)
