@@ -159,8 +159,8 @@ func TestGuideToCrontabs(t *testing.T) {
 		t.Fatalf("the list lacks the tick:\n%s", list)
 	}
 	journal := "cat " + writeFile(t, "journal", holder.stderr.all(), 0o600)
-	search := strings.NewReplacer("journalctl -u highlander-cron@shop", journal, "2026-12-28T05:15", tick[1])
-	r.start(search.Replace(manual.Block(t, "guides/crontab.md", "journalctl"))).stdout.nextEach("run started", "sync works")
+	search := strings.NewReplacer("sudo journalctl -u highlander-cron@shop", journal, "2026-12-28T05:15", tick[1])
+	r.start(search.Replace(manual.Block(t, "guides/crontab.md", "sudo journalctl"))).stdout.nextEach("run started", "sync works")
 
 	for _, node := range []*process{standby, holder} {
 		node.signal(syscall.SIGTERM)
