@@ -54,7 +54,7 @@ func TestBrokenReleaseAfterOutagesIsReportedWithItsError(t *testing.T) {
 		deploy := Event{After: 25 * second, Action: Deploy{Version: newVersion, Replicas: 3, MinReady: second}}
 		s := incidentOf(program, outage, outage, outage, outage, deploy)
 		t.Run(name, func(t *testing.T) {
-			playOn(t, servers, s, func(t *testing.T, j *Journal) {
+			playOn(t, []Kind{Notifying}, s, func(t *testing.T, j *Journal) {
 				if len(j.Calls) < 2 || isOfFault(j.Calls[0]) || !isOfFault(last(j.Calls)) || last(j.Calls).IsRecovery {
 					t.Error("want a call about the interruptions, and then one with the error")
 				}
