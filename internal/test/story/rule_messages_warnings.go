@@ -2,6 +2,7 @@ package story
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"highlander/internal/ops/problems"
@@ -16,16 +17,21 @@ func (c messagesRule) checkWarnings() {
 		id   string
 		kind problems.Kind
 	}
-	previous := map[subject]*Message{}
+
+	// Jobs with the same warning share a message, which has the id of the first. It stays open until the warnings of
+	// all those jobs are over, so the first job can meanwhile get a message of its own.
+	previous, shared := map[subject]*Message{}, map[subject]bool{}
 	for _, m := range c.Warnings {
 		s := subject{m.ID, m.Kind}
 		before := previous[s]
 		previous[s] = m
 
+		wasShared := shared[s]
+		shared[s] = wasShared || strings.Count(m.Text, string(m.Kind)) > 1
 		switch {
 		case before == nil && m.IsRecovery:
 			c.failf(m.ID, m.At, "--notify hears of the end of the warning %q alone", m.Kind)
-		case before != nil && before.IsRecovery == m.IsRecovery && !c.mayBeUnsaved(before):
+		case before != nil && before.IsRecovery == m.IsRecovery && !wasShared && !c.mayBeUnsaved(before):
 			c.failf(m.ID, m.At, "--notify hears of the warning %q again, after %s", m.Kind, clock(before.At))
 		case !m.IsRecovery && !c.hasLasted(m):
 			c.failf(m.ID, m.At, "--notify hears of the warning %q, which has not lasted", m.Kind)
