@@ -8,6 +8,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
+	"highlander/internal/crontab/cronline"
 )
 
 // reviewInterval is how often the nameHolder searches the cluster for records of removed jobs, when
@@ -66,12 +67,15 @@ func (h *nameHolder) retire(ctx context.Context) time.Duration {
 	return reviewInterval
 }
 
-// mayBeAwaited reports whether "highlander cron trigger --wait" may still need to read the result of the job's
-// last run.
+// mayBeAwaited reports whether another process may still need to read the result of the job's last run.
+// "highlander cron trigger --wait" reads the result of a triggered run, and the node that runs --notify reads
+// the result of a failed run.
 func (r removedJob) mayBeAwaited() bool {
 	const readTime = 5 * time.Second
 	run, _ := r.status.LastRun()
-	return run.Manual && time.Since(run.Started.Add(run.Duration)).Abs() < readTime
+	isIntended := r.kind.OpenEnded || cronline.MeansStopped(run.Error)
+	hasFailed := run.Outcome.IsFailure() && !run.Acknowledged && !isIntended
+	return (run.Manual || hasFailed) && time.Since(run.Started.Add(run.Duration)).Abs() < readTime
 }
 
 // forget deletes the records of one removed job from the cluster, and reports whether they are

@@ -3,6 +3,9 @@ package story
 import (
 	"slices"
 	"testing"
+	"time"
+
+	"highlander/internal/ops/problems"
 )
 
 // editedCrontab is rolled out, rolled back, reloaded and killed.
@@ -188,4 +191,22 @@ func TestRevertedEditMissesAQueuedTick(t *testing.T) {
 			t.Errorf("the first run has tick %s and version %d", clock(r.Tick), r.CrontabVersion)
 		}
 	})
+}
+
+// An edited line with Overlap does not wait for its old run, so the result of that run is stored under the old id.
+func TestRunThatTheDeployOfItsEditInterruptsIsReported(t *testing.T) {
+	line := Line{Job: Job{Child: Child{ID: "sync"}, Every: minute, Takes: 30 * second, Drain: -1}, Overlap: true, Edited: true}
+	other := Line{Job: Job{Child: Child{ID: "other"}, Every: minute, Takes: 10 * second}} // it keeps the old process draining
+	deploy := Deploy{Version: newVersion, Replicas: 1, Surge: true, MinReady: second}
+	for _, after := range []time.Duration{65 * second, 65700 * ms, 66400 * ms} { // across a round of the reporter
+		s := incidentOf(Program{Crontab: &Crontab{Lines: []Line{line, other}}}, Event{After: after, Action: deploy})
+		s.Replicas = replicasOn("a")
+		t.Run(after.String(), func(t *testing.T) {
+			playOn(t, []Kind{InMemory}, s, func(t *testing.T, j *Journal) {
+				if len(j.Calls) != 2 || j.Calls[0].Kind != problems.RunFailed || !j.Calls[1].IsRecovery {
+					t.Errorf("--notify was called %d times, want a failed run and its recovery", len(j.Calls))
+				}
+			})
+		})
+	}
 }
