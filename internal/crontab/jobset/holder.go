@@ -348,11 +348,13 @@ func (h *nameHolder) inspect(ctx context.Context) (highlander.Report, error) {
 
 // joinedJobs returns the jobs that the crontab's checkpoint should list: the jobs of the active
 // version, except new jobs that have not saved their [cronline.Join] yet. A job that is served
-// under its former id is always included, because that id was never removed.
+// under its former id is always included, because that id was never removed. It also stays listed
+// if the edit is reverted before its Join is saved, or the next edit would not wait for its run.
 func (h *nameHolder) joinedJobs() joinedJobs {
 	joined := joinedJobs{}
 	for _, job := range h.jobs {
-		if l := h.lines[job.ID]; job.hasFormerID() || (l != nil && l.hasJoined()) {
+		isListed := h.saved.has(job.ID) && h.isOpen(job.ID)
+		if l := h.lines[job.ID]; job.hasFormerID() || isListed || (l != nil && l.hasJoined()) {
 			joined.add(job.ID)
 		}
 	}

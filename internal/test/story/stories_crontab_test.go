@@ -210,3 +210,24 @@ func TestRunThatTheDeployOfItsEditInterruptsIsReported(t *testing.T) {
 		})
 	}
 }
+
+// The first edit is reverted before the job has saved it. The third must still wait for the job's run.
+func TestQuickEditsOfARunningLineStartNoSecondRun(t *testing.T) {
+	line := Line{Job: Job{Child: Child{ID: "sync"}, Every: 15 * second, Takes: 20 * second}, Edited: true}
+	for _, after := range []time.Duration{29650 * ms, 29750 * ms, 29850 * ms} {
+		s := Story{
+			Cluster:  Cluster{Latency: 50 * ms},
+			Program:  Program{Crontab: &Crontab{Lines: []Line{line}}},
+			Replicas: replicasOn("a"),
+			Events: []Event{
+				{After: after, Action: Reload{Version: newVersion}},
+				{After: 15 * ms, Action: Reload{Version: oldVersion}},
+				{After: 90 * ms, Action: Reload{Version: newVersion}},
+			},
+			Quiet:     2 * minute,
+			IsAimed:   true,
+			IsTangled: true,
+		}
+		t.Run(after.String(), func(t *testing.T) { playOn(t, []Kind{Notifying}, s, func(*testing.T, *Journal) {}) })
+	}
+}
