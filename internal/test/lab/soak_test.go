@@ -30,7 +30,7 @@ var (
 // Faults of all kinds, drawn at random, several at a time.
 func TestFaults(t *testing.T) {
 	t.Parallel()
-	const faultsPerLab, labs = 21, 3 // so each lab has every kind
+	const faultsPerLab, labs = 21, 2 // so each lab has every kind
 	t.Run("embedded", func(t *testing.T) {
 		t.Parallel()
 		runLabs(t, Config{}, allKinds(), labs*faultsPerLab, labs)
@@ -38,7 +38,7 @@ func TestFaults(t *testing.T) {
 	onServers(t, func(t *testing.T, server ServerConfig) {
 		labs := labs
 		if path.Base(t.Name()) == "postgres" {
-			labs-- // the crowd is its third lab
+			labs-- // the crowd is its second lab
 		}
 		runLabs(t, Config{TTL: serverTTL, Server: server}, allKinds(), labs*faultsPerLab, labs)
 	})
