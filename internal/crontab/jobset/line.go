@@ -34,6 +34,8 @@ type line struct {
 	stopped bool
 	cause   error // with which stopIfIdle stops the scheduler
 
+	passedFor time.Time // when the latest run that has passed the node's check was due
+
 	// readyToRename is true if an edit has changed the job's id, and the job has finished its runs
 	// under the former id. The job then starts no more runs under the former id (closed is true
 	// too), and the nameHolder serves it under its new id.
@@ -146,6 +148,9 @@ func (l *line) heldUpTick() <-chan time.Time {
 	since := time.Now()
 	if failedAt := l.group.check.failedAt.Load(); failedAt != nil {
 		since = failedAt.Add(-checkGrace) // the check may have run for this job's tick
+	}
+	if l.passedFor.After(since) {
+		since = l.passedFor
 	}
 	if tick := parseSchedule(job.Schedule, job.Zone).Next(since); !tick.IsZero() {
 		return time.After(time.Until(tick))
@@ -300,7 +305,13 @@ func (l *line) Unpin() {
 }
 
 func (l *line) CheckNode(due time.Time) bool {
-	return l.group.check == nil || l.group.check.passesFor(due)
+	if l.group.check != nil && !l.group.check.passesFor(due) {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.passedFor = due
+	return true
 }
 
 func (l *line) AttemptFailed() {

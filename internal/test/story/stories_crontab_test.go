@@ -128,6 +128,23 @@ func TestLongOverlappingRunKeepsNoCrontabOnALostMount(t *testing.T) {
 	})
 }
 
+// The check fails three seconds after the run has started. The run's own tick is not held up by that.
+func TestOverlappingRunOutlastsAMoveBeforeItsNextTick(t *testing.T) {
+	playOn(t, []Kind{InMemory}, Story{
+		Program: Program{Crontab: &Crontab{Lines: []Line{
+			{Job: Job{Child: Child{ID: "export", NeedsMount: true}, Every: 3 * second, Takes: second}},
+			{Job: Job{Child: Child{ID: "sync", NeedsMount: true}, Every: 2 * minute, Takes: 90 * second}, Overlap: true},
+		}}},
+		Replicas: replicasOn("a", "b"),
+		Events:   []Event{{After: 2 * minute, Action: Unmount{"a", 3 * minute}}},
+		Quiet:    2 * minute,
+	}, func(t *testing.T, j *Journal) {
+		if first := j.RunsOf("sync")[0]; first.Ending != Returned {
+			t.Errorf("the run has %s", first.outcome())
+		}
+	})
+}
+
 func TestResetOutlastsADeployAndAKill(t *testing.T) {
 	playOn(t, allKinds, Story{
 		Program:  Program{Messages: true, Jobs: []Job{{Child: Child{ID: "payout", Fault: Fault{Symptom: Fails}}, Every: 60 * minute}}},
