@@ -21,6 +21,7 @@ func settling() Story {
 				{Child: Child{ID: "worker"}},
 				{Child: Child{ID: "crasher", Fault: fails}, Backoff: 10 * second},
 				{Child: Child{ID: "homeless", Ineligible: hosts}},
+				{Child: Child{ID: "picky", Fault: Fault{Symptom: Fails, After: second, Hosts: []Host{"a"}}}},
 			},
 			Jobs: []Job{
 				{Child: Child{ID: "job"}, Every: 30 * second, Takes: second},
@@ -94,6 +95,7 @@ func TestSettledRuleFindsPlantedFaults(t *testing.T) {
 			}
 		}},
 		{"worker", "the end of the outage", leaveOpen("worker", alarm.NoAnswer)},
+		{"picky", "the end of the outage", leaveOpen("picky", alarm.NoAnswer)},
 		{"failing", "--on-failure has not heard", func(j *Journal) { j.Messages = nil }},
 		{"crasher", "--notify has not heard", func(j *Journal) { j.Calls = nil }},
 		{"crasher", "hides its crash loop", callOnlyInterruptions},
