@@ -33,10 +33,11 @@ Quote the URL in a shell, which would otherwise cut it at the first &. A TIME is
 written as in 250ms, 12s or 5m. In a user name or password, write %2F for /, %3F
 for ?, %23 for #, %40 for @ and %25 for %.
 
-Other users of a host can read the arguments of its processes, so do not put a
-password into --cluster. Use password-file, or put the URL into
-HIGHLANDER_CLUSTER. A node reads the password and certificate files again for
-each new connection to its server, so you can replace them while it runs.
+Use password-file, or put a URL with a password into HIGHLANDER_CLUSTER. With
+--cluster, other users can read the password until highlander has started, and
+in the arguments of a parent such as sudo. A node reads the password and
+certificate files again for each new connection to its server, so you can
+replace them while it runs.
 
 All clusters
 ------------

@@ -1,13 +1,18 @@
 package e2e
 
 import (
+	"bufio"
 	"errors"
+	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"highlander/internal/test/suite"
 )
@@ -164,5 +169,35 @@ func TestInputOfAJobIsInNoCommandLineOrEnvironment(t *testing.T) {
 	}
 	if strings.Contains(p.stderr.all(), secret) {
 		t.Error("the log has the input")
+	}
+}
+
+func TestCommandLineShowsNoPassword(t *testing.T) {
+	t.Parallel()
+	server, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	must(t, err)
+	t.Cleanup(func() { _ = server.Close() })
+	address := server.Addr().String()
+	p := start(t, "serve", "--id", "worker", "--cluster=redis://app:s3cret-of-the-cluster@"+address,
+		"--", "true", "host=db password='two s3cret words'", "app:s3cret@tcp(db)/app", "--last")
+
+	must(t, server.SetDeadline(time.Now().Add(suite.Timeout)))
+	conn, err := server.Accept()
+	must(t, err)
+	defer func() { _ = conn.Close() }()
+	must(t, conn.SetDeadline(time.Now().Add(suite.Timeout)))
+	for login := bufio.NewScanner(conn); login.Text() != "s3cret-of-the-cluster"; {
+		if !login.Scan() {
+			t.Fatalf("the server has not received the password: %v", login.Err())
+		}
+	}
+
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", p.cmd.Process.Pid))
+	must(t, err)
+	got := strings.Fields(strings.ReplaceAll(string(text), "\x00", " "))[1:]
+	want := []string{"serve", "--id", "worker", "--cluster=redis://app:xxxxx@" + address,
+		"--", "true", "host=db", "password=xxxxx", "app:xxxxx@tcp(db)/app", "--last"}
+	if !slices.Equal(got, want) {
+		t.Errorf("the command line is %q, want %q", got, want)
 	}
 }
