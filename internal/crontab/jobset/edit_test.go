@@ -91,6 +91,38 @@ func TestEditedLineWaitsForARunThatDrainsOnAnotherNode(t *testing.T) {
 	}
 }
 
+// The first save of an edited line also prepares its first run. At one of the times, the next change comes during
+// that save.
+func TestEditedLineWaitsForARunThatStartsAsItIsReplaced(t *testing.T) {
+	v1, v2, v3 := release("v1", 15*time.Minute), release("v2", 15*time.Minute), release("v3", 15*time.Minute)
+	for name, replace := range map[string]func(a *replica){
+		"revert":    func(a *replica) { a.reload(v1) },
+		"edit":      func(a *replica) { a.reload(v3) },
+		"hand-over": func(a *replica) { a.stop() },
+	} {
+		for delay := time.Duration(0); delay < 12*writeTime; delay += writeTime / 2 {
+			t.Run(name+" after "+delay.String(), func(t *testing.T) {
+				inWorld(t, func(t *testing.T, w *world) {
+					w.wrap = func(s store.Store) store.Store { return slowStore{s} }
+					a := w.serve("a", v1)
+					w.serve("b", v3)
+					time.Sleep(time.Until(w.begin.Add(6*time.Minute - writeTime/4)))
+					a.reload(v2)
+					time.Sleep(delay)
+					replace(a)
+
+					w.until("20m")
+					w.mu.Lock()
+					defer w.mu.Unlock()
+					if len(w.starts) != 1 {
+						t.Errorf("the line has started as %v, want one run", w.starts)
+					}
+				})
+			})
+		}
+	}
+}
+
 func TestEditedLineRecordsTheRunOfADeadHolder(t *testing.T) {
 	for name, change := range map[string]func(*Job){
 		"plain":   func(*Job) {},
@@ -172,11 +204,13 @@ func TestRunOfTheOldCommandIsNotRetriedWithTheNewOne(t *testing.T) {
 	})
 }
 
-// slowStore is a store whose writes take a moment.
+const writeTime = 10 * time.Millisecond
+
+// slowStore is a store whose writes take writeTime.
 type slowStore struct{ store.Store }
 
 func (s slowStore) Swap(ctx context.Context, records ...store.Record) error {
-	time.Sleep(10 * time.Millisecond)
+	time.Sleep(writeTime)
 	return s.Store.Swap(ctx, records...)
 }
 

@@ -125,12 +125,17 @@ func (g *group) closeAllBut(jobs []Job) map[string]*line {
 // does not wait for the runs, which may still drain. If the cause is a failed eligibility check,
 // running commands are left to finish, however long they take. The runs of a job with Overlap begin
 // to drain at its next tick, because no node can start that tick while they keep the job's lease.
+// It returns the lines that were open, by id.
 //
 // If the crontab's lease is lost, end does not wait at all. Waiting is not needed then, because
 // line.Enter refuses every job. It could also take too long, because a job may be blocked in a save
 // for longer than nameShutdownTime.
-func (g *group) end(cause error) {
-	for _, l := range g.lines {
+func (g *group) end(cause error) map[string]*line {
+	closed := map[string]*line{}
+	for id, l := range g.lines {
+		if l.isOpen() {
+			closed[id] = l
+		}
 		if errors.As(cause, new(hooks.IneligibleError)) && l.slots.Load() > 0 {
 			l.shutDownAfterCommands(cause)
 		} else {
@@ -144,12 +149,12 @@ func (g *group) end(cause error) {
 			g.queue.announce(l, nil)
 		}
 	}()
-	if !g.lease.isHeld() {
-		return
+	if g.lease.isHeld() {
+		for _, l := range g.lines {
+			l.awaitLeave()
+		}
 	}
-	for _, l := range g.lines {
-		l.awaitLeave()
-	}
+	return closed
 }
 
 // pin keeps placement from moving the crontab to another node, and reports false if a move has been

@@ -171,7 +171,7 @@ func (h *nameHolder) end(cause error) {
 	// Keep every job that the checkpoint already lists, because activate may have been interrupted,
 	// and h.jobs may then be incomplete.
 	maps.Copy(joined, h.saved)
-	h.group.end(cause)
+	joined.addClosed(h.group.end(cause))
 	h.set.monitor(h.set.version())
 	if h.lease.isHeld() {
 		ctx, cancel := context.WithTimeout(h.values, requestTimeout)
@@ -233,12 +233,14 @@ func (h *nameHolder) activate(ctx context.Context) error {
 	}
 
 	formers := predecessors(joining, removedJobs(report, h.set.Name, h.version, before))
+	readyToRename := map[string]bool{} // by former id; closing a line resets it
 	joining = slices.DeleteFunc(joining, func(job Job) bool {
 		former := formers[job.ID]
 		if former == nil {
 			return false
 		}
 		former.readyToRename = h.isReadyToRename(former.ID)
+		readyToRename[former.ID] = former.readyToRename
 		alias, ok := h.aliasOf(job, former)
 		if ok {
 			h.open(alias, nil)
@@ -248,12 +250,27 @@ func (h *nameHolder) activate(ctx context.Context) error {
 	})
 
 	h.jobs = slices.Concat(jobs, joining)
-	for id, l := range h.closeAllBut(h.jobs) {
+	closed := h.closeAllBut(h.jobs)
+	before.addClosed(closed)
+	for id, l := range closed {
 		h.closed[id] = true
 		l.awaitReleaseIfIdle(ctx)
 	}
 	h.pauses = retry.Backoff{First: firstRetry, Max: retryInterval}
-	return h.openJoiningJobs(ctx, joining, formers, before, now)
+
+	// Only now are the last ticks and runs of the removed jobs final.
+	if report, err = h.inspect(ctx); err != nil {
+		return err
+	}
+	removed := removedJobs(report, h.set.Name, h.jobs, before)
+	for i, r := range removed {
+		removed[i].readyToRename = readyToRename[r.ID]
+	}
+	if err := h.openJoiningJobs(ctx, joining, removed, now); err != nil {
+		return err
+	}
+	h.announceRunsElsewhere(report)
+	return nil
 }
 
 // aliasOf decides whether a job whose id was changed by an edit keeps its former id for now. It
@@ -288,18 +305,13 @@ func (h *nameHolder) underFormerID(job Job, former *removedJob) Job {
 }
 
 // openJoiningJobs starts serving the jobs in joining, which are new in the active version. Each
-// gets a [cronline.Join], which says after which time its ticks are due. formers has the removed
-// jobs that the new jobs replace, by the new jobs' ids. The caller must have kept those removed
-// jobs from starting further runs.
-func (h *nameHolder) openJoiningJobs(ctx context.Context, joining []Job, formers map[string]*removedJob, before joinedJobs, now time.Time) error {
-	report, err := h.inspect(ctx) // read again, because only now are the last ticks of the removed jobs final
-	if err != nil {
-		return err
-	}
-	removed := removedJobs(report, h.set.Name, h.jobs, before)
+// gets a [cronline.Join], which says after which time its ticks are due. The caller must have kept
+// the removed jobs from starting further runs.
+func (h *nameHolder) openJoiningJobs(ctx context.Context, joining []Job, removed []removedJob, now time.Time) error {
+	formers := predecessors(joining, removed)
 	aliases := map[string]Job{} // the jobs that keep a former id for now, by their new ids
 	for i, job := range h.jobs {
-		if former := formers[job.ID].latestIn(removed); former != nil && (former.hasBlockingRun(job) || former.hasLostRun(job)) {
+		if former := formers[job.ID]; former != nil && (former.hasBlockingRun(job) || former.hasLostRun(job)) {
 			h.jobs[i] = h.underFormerID(job, former)
 			aliases[job.ID] = h.jobs[i]
 		}
@@ -315,7 +327,7 @@ func (h *nameHolder) openJoiningJobs(ctx context.Context, joining []Job, formers
 
 	maps.DeleteFunc(h.successors, func(_ string, s successor) bool { return !h.isOpen(s.job.ID) })
 	for _, job := range joining {
-		former := formers[job.ID].latestIn(removed)
+		former := formers[job.ID]
 		join := joinOf(job, former, removed, now)
 		switch alias, isAlias := aliases[job.ID]; {
 		case former == nil:
@@ -331,7 +343,6 @@ func (h *nameHolder) openJoiningJobs(ctx context.Context, joining []Job, formers
 			h.open(job, join)
 		}
 	}
-	h.announceRunsElsewhere(report)
 	return nil
 }
 

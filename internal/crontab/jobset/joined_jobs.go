@@ -38,6 +38,16 @@ func keyOf(id string) jobKey {
 
 func (j joinedJobs) add(id string) { j[keyOf(id)] = struct{}{} }
 
+// addClosed adds the jobs of lines that were just closed, if they have saved their [cronline.Join].
+// The save of a Join may also prepare a run, so only a closed line is certain to have neither.
+func (j joinedJobs) addClosed(lines map[string]*line) {
+	for id, l := range lines {
+		if l.hasSavedJoin() {
+			j.add(id)
+		}
+	}
+}
+
 func (j joinedJobs) has(id string) bool {
 	_, ok := j[keyOf(id)]
 	return ok

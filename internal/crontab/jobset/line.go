@@ -196,12 +196,14 @@ func (l *line) isOpen() bool {
 // only through its own calls. The caller must hold l.mu.
 func (l *line) isOpenLocked() bool { return !l.closed || l.readyToRename }
 
-// hasJoined reports whether isOpen is true, and the job has applied and saved the [cronline.Join]
-// that it got when it was added to the crontab, if it got one.
-func (l *line) hasJoined() bool {
+func (l *line) hasJoined() bool { return l.isOpen() && l.hasSavedJoin() }
+
+// hasSavedJoin reports whether the job has applied and saved the [cronline.Join] that it got when it
+// was added to the crontab, if it got one.
+func (l *line) hasSavedJoin() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.isOpenLocked() && l.spec.Join == nil
+	return l.spec.Join == nil
 }
 
 func (l *line) isReadyToRename() bool {

@@ -30,18 +30,6 @@ type removedJob struct {
 	readyToRename     bool // ID is the former id of a renamed job, whose runs on this holder have ended
 }
 
-// latestIn returns the up-to-date record of r from later, a list that was read after r, and copies
-// r.readyToRename to it. It returns nil if later does not have r's id, or if r is nil.
-func (r *removedJob) latestIn(later []removedJob) *removedJob {
-	for _, latest := range later {
-		if r != nil && latest.ID == r.ID {
-			latest.readyToRename = r.readyToRename
-			return &latest
-		}
-	}
-	return nil
-}
-
 // removedJobs returns the jobs in the cluster's report that belong to the crontab with the given
 // name and are not in kept. It checks each job's saved state, because unrelated ids can also begin
 // with "NAME/".

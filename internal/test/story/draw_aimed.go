@@ -34,9 +34,12 @@ func DrawAimed(seed uint64) Story {
 		s.Replicas[1].Version = oneOf(d, oldVersion, newVersion) // a take-over is then an edit too
 	}
 	for range 2 + d.IntN(3) {
-		if s.Program.Crontab != nil && d.chance(20) {
+		switch isCrontab := s.Program.Crontab != nil; {
+		case isCrontab && d.chance(20):
 			h.addLateSave()
-		} else {
+		case isCrontab && d.chance(25):
+			h.addQuickEdits()
+		default:
 			h.addBurst()
 		}
 	}
@@ -49,7 +52,7 @@ func DrawAimed(seed uint64) Story {
 
 func (d dice) frequentJob(id string) Job {
 	every := oneOf(d, 5*second, 15*second, 30*second)
-	return Job{Child: Child{ID: id}, Every: every, Takes: oneOf(d, 50*ms, 1*second, every/2), Drain: oneOf[time.Duration](d, 0, -1)}
+	return Job{Child: Child{ID: id}, Every: every, Takes: oneOf(d, 50*ms, 1*second, every/2, every*4/3), Drain: oneOf[time.Duration](d, 0, -1)}
 }
 
 // hunt draws the events of an aimed story.
@@ -88,6 +91,20 @@ func (h *hunt) addLateSave() {
 	)
 }
 
+// addQuickEdits edits the crontab just before a tick, and again while that edit takes effect.
+func (h *hunt) addQuickEdits() {
+	aim := Aim{Every: h.job.Every, Offset: -h.between(0, 6*h.Cluster.Latency)}
+	h.Events = append(h.Events, Event{After: h.between(2*second, 15*second), Aim: aim, Action: h.edit()})
+	for range 1 + h.IntN(3) {
+		h.Events = append(h.Events, Event{After: h.between(0, 16*h.Cluster.Latency), Action: h.edit()})
+	}
+}
+
+func (h *hunt) edit() Action {
+	h.version = oldVersion + newVersion - h.version
+	return Reload{Version: h.version}
+}
+
 func (h *hunt) fault() Action {
 	length := oneOf(h.dice, h.between(100*ms, 3*second), h.between(5*second, 14*second), h.between(12*second, 25*second))
 	return oneOf[Action](h.dice,
@@ -102,8 +119,7 @@ func (h *hunt) fault() Action {
 func (h *hunt) operation() Action {
 	switch {
 	case h.Program.Crontab != nil && h.chance(50):
-		h.version = oldVersion + newVersion - h.version
-		return Reload{Version: h.version}
+		return h.edit()
 	case h.chance(40):
 		return Meanwhile{Request{Verb: Move, ID: h.id()}}
 	}
