@@ -59,7 +59,7 @@ func checkReaders(path string) error {
 
 // isPublic reports whether all users can reach and read a file.
 func isPublic(path string) bool {
-	path, _ = filepath.Abs(smallfile.Locate(smallfile.ExpandHome(path))) // the file has just been read
+	path, _ = filepath.Abs(smallfile.Locate(smallfile.ExpandHome(path))) // a missing file has no mode
 	path, _ = filepath.EvalSymlinks(path)
 	if keyFileMode(path)&0o004 == 0 || container.MountsReadOnly(path) {
 		return false

@@ -121,28 +121,31 @@ func TestKeyFileThatAllUsersCanReadIsRefused(t *testing.T) {
 }
 
 // A node that kept its old key would be split from the nodes that have changed theirs.
-func TestRunningNodeUsesANewKeyThatAllUsersCanRead(t *testing.T) {
+func TestRunningNodeUsesAndReportsAKeyThatAllUsersCanRead(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("the mode says nothing on Windows")
 	}
 	dir, err := os.MkdirTemp("/tmp", "key") // other users cannot enter t.TempDir
 	suite.Must(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	path, next := filepath.Join(dir, "key"), bytes.Repeat([]byte{1}, 32)
-	suite.Must(t, errors.Join(os.Chmod(dir, 0o755), os.WriteFile(path, []byte(hex.EncodeToString(sampleKey)), 0o600)))
+	suite.Must(t, os.Chmod(dir, 0o755))
 
-	synctest.Test(t, func(t *testing.T) {
-		var logged strings.Builder
-		ctx, cancel := context.WithTimeout(t.Context(), 3*keyFileEvery)
-		defer cancel()
-		k, err := newKeys(ctx, Config{KeyFile: path}, slog.New(slog.NewTextHandler(&logged, nil)))
-		suite.Must(t, err)
-		suite.Must(t, errors.Join(os.WriteFile(path, []byte(hex.EncodeToString(next)), 0), os.Chmod(path, 0o644)))
-		k.watch(ctx)
-		if !reflect.DeepEqual(k.list, [][]byte{next}) || strings.Count(logged.String(), "chmod o-r") != 1 {
-			t.Errorf("the keys are %x, and the log says:\n%s", k.list, &logged)
-		}
-	})
+	for name, next := range map[string][]byte{"new": bytes.Repeat([]byte{1}, 32), "same": sampleKey} {
+		path := filepath.Join(dir, name)
+		suite.Must(t, os.WriteFile(path, []byte(hex.EncodeToString(sampleKey)), 0o600))
+		synctest.Test(t, func(t *testing.T) {
+			var logged strings.Builder
+			ctx, cancel := context.WithTimeout(t.Context(), 3*keyFileEvery)
+			defer cancel()
+			k, err := newKeys(ctx, Config{KeyFile: path}, slog.New(slog.NewTextHandler(&logged, nil)))
+			suite.Must(t, err)
+			suite.Must(t, errors.Join(os.WriteFile(path, []byte(hex.EncodeToString(next)), 0), os.Chmod(path, 0o644)))
+			k.watch(ctx)
+			if !reflect.DeepEqual(k.list, [][]byte{next}) || strings.Count(logged.String(), "chmod o-r") != 1 {
+				t.Errorf("with the %s key, the keys are %x, and the log says:\n%s", name, k.list, &logged)
+			}
+		})
+	}
 }
 
 // Any text gives valid keys or an error, and every form of a key gives that key.

@@ -70,7 +70,14 @@ func (k *keys) current() (*tls.Config, context.Context) {
 // read: the other nodes change to its keys anyway, and this node would be left in a cluster of its own.
 func (k *keys) watch(ctx context.Context) {
 	problem := "" // the last error of the key file; it is logged once
+	wasExposed := false
 	for k.path != "" && retry.Sleep(ctx, keyFileEvery) {
+		exposure := checkReaders(k.path)
+		if exposure != nil && !wasExposed {
+			k.log.Error("the key file is exposed, and this node would not start again", "file", k.path, "error", exposure)
+		}
+		wasExposed = exposure != nil
+
 		list, err := readKeyFile(k.path)
 		switch {
 		case err != nil && err.Error() != problem:
@@ -80,9 +87,6 @@ func (k *keys) watch(ctx context.Context) {
 		case k.use(list):
 			k.log.Info("changed the keys", "file", k.path, "keys", len(list), "first", fingerprint(list[0]))
 			problem = ""
-			if err := checkReaders(k.path); err != nil {
-				k.log.Error("the key file is exposed, and this node would not start again", "file", k.path, "error", err)
-			}
 		case problem != "":
 			k.log.Info("the key file is in order again", "file", k.path)
 			problem = ""
