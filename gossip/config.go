@@ -224,7 +224,11 @@ func (cfg Config) checkAddresses() error {
 			return fmt.Errorf("bind address %q: %w", bind, err)
 		}
 		if !addr.Addr().IsLoopback() && !cfg.hasKeys() && !cfg.Insecure {
-			return fmt.Errorf("bind address %s is reachable from other machines, and there is no key; set key-file (in a shell, quote the URL), or insecure=true to do without", bind)
+			remedy := "set key-file (in a shell, quote the URL), or insecure=true"
+			if cfg.Port != nil {
+				remedy = "set Config.KeyFile, or Config.Insecure"
+			}
+			return fmt.Errorf("bind address %s is reachable from other machines, and there is no key; %s to do without", bind, remedy)
 		}
 	}
 	if cfg.Advertise != "" {

@@ -145,5 +145,7 @@ func TestOpenPortBeyondLoopbackNeedsAKey(t *testing.T) {
 	suite.Must(t, err)
 	if c, err := Join(t.Context(), Config{Port: port}); err == nil {
 		t.Errorf("%s has no key, and Close returns %v", c.Addr(), c.Close())
+	} else if !strings.Contains(err.Error(), "Config.KeyFile") {
+		t.Errorf("the error names no field: %v", err)
 	}
 }
