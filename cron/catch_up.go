@@ -16,6 +16,9 @@ const frequentInterval = time.Hour
 
 const dayOverCause = "no node could start it on its own day; a run now sees today's date"
 
+// unknownCause is for a tick from before stateMachine.catchUpFrom.
+const unknownCause = "the default state folder has no run of it; it may have run elsewhere"
+
 // isTooLate reports whether the run for tick must not start at now.
 func (m *stateMachine) isTooLate(tick, now time.Time) bool {
 	exceedsMaxLate := m.plan.MaxLate > 0 && now.Sub(tick) > m.plan.MaxLate

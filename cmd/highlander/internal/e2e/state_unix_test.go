@@ -137,10 +137,13 @@ func TestOutdatedDefaultFolderRepeatsNoTick(t *testing.T) {
 	suite.NeedCI(t)
 	t.Parallel()
 	d, home, ticks := deployEmbedded(t), t.TempDir(), filepath.Join(t.TempDir(), "ticks")
-	for _, home := range []string{home, t.TempDir(), home} {
+	for i, home := range []string{home, t.TempDir(), home} {
 		p := prepare(t, "cron", "--cluster", d.url("a"), "--id", "report", "--schedule", "@every 4s", "--", "sh", "-c", "echo $HIGHLANDER_TICK >>"+ticks)
 		p.cmd.Env = append(p.cmd.Env, "XDG_STATE_HOME=", "HOME="+home)
 		p.start()
+		if i == 2 {
+			p.stderr.next("tick missed", "it may have run elsewhere")
+		}
 		p.stderr.next("run succeeded")
 		p.signal(syscall.SIGTERM)
 		p.exits(0)
