@@ -98,7 +98,7 @@ func (f *File) refusals(content Content, tabs []crontab.Crontab, jobs []Job) []e
 	switch {
 	case slices.ContainsFunc(tabs, func(tab crontab.Crontab) bool { return len(f.missingIDs(tab.Entries)) > 0 }):
 		whole = append(whole, errors.New("without --id, each job needs an id comment, or an edit runs it twice; "+
-			"for a new set-up, add --id NAME; if nodes already run this file, --id would change its ids, so add these comments instead, in this order"))
+			"for a new set-up, add --id NAME; if nodes already run this file, --id would change its ids, so add these comments instead, in this order, before you edit any command"))
 	case f.Name != "" && len(jobs) > jobset.MaxNamedJobs:
 		whole = append(whole, fmt.Errorf("it has %d jobs; at most %d are allowed with --id, so split it into several crontabs", len(jobs), jobset.MaxNamedJobs))
 	}
