@@ -178,15 +178,18 @@ func TestCommandLineShowsNoPassword(t *testing.T) {
 	must(t, err)
 	t.Cleanup(func() { _ = server.Close() })
 	address := server.Addr().String()
-	p := start(t, "serve", "--id", "worker", "--cluster=redis://app:s3cret-of-the-cluster@"+address,
-		"--", "true", "host=db password='two s3cret words'", "app:s3cret@tcp(db)/app", "--last")
+	args := func(password, short string) []string {
+		return []string{"serve", "--id", "worker", "--cluster=redis://app:" + password + "@" + address,
+			"--health-url", "http://app:" + short + "@" + address + "/health", "--", "true", "http://localhost:8080/ --mail ops@example.com"}
+	}
+	p := start(t, args("s3cret-pw", "pw")...)
 
 	must(t, server.SetDeadline(time.Now().Add(suite.Timeout)))
 	conn, err := server.Accept()
 	must(t, err)
 	defer func() { _ = conn.Close() }()
 	must(t, conn.SetDeadline(time.Now().Add(suite.Timeout)))
-	for login := bufio.NewScanner(conn); login.Text() != "s3cret-of-the-cluster"; {
+	for login := bufio.NewScanner(conn); login.Text() != "s3cret-pw"; {
 		if !login.Scan() {
 			t.Fatalf("the server has not received the password: %v", login.Err())
 		}
@@ -194,10 +197,8 @@ func TestCommandLineShowsNoPassword(t *testing.T) {
 
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", p.cmd.Process.Pid))
 	must(t, err)
-	got := strings.Fields(strings.ReplaceAll(string(text), "\x00", " "))[1:]
-	want := []string{"serve", "--id", "worker", "--cluster=redis://app:xxxxx@" + address,
-		"--", "true", "host=db", "password=xxxxx", "app:xxxxx@tcp(db)/app", "--last"}
-	if !slices.Equal(got, want) {
+	got := strings.Split(strings.TrimSuffix(string(text), "\x00"), "\x00")[1:]
+	if want := args("xxxxxxxxx", "xx"); !slices.Equal(got, want) {
 		t.Errorf("the command line is %q, want %q", got, want)
 	}
 }
