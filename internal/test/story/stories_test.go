@@ -33,6 +33,9 @@ func withEmbedded() []Kind {
 // playOn plays a story on each kind of cluster, applies the rules, and then calls expect.
 func playOn(t *testing.T, kinds []Kind, s Story, expect func(*testing.T, *Journal)) {
 	t.Parallel()
+	if suite.Race && !suite.Soak { // CI plays all kinds without the detector, and drawn stories of all kinds with it
+		kinds = kinds[:1]
+	}
 	for _, kind := range kinds {
 		t.Run(string(kind), func(t *testing.T) {
 			s.Cluster.Kind = kind
