@@ -39,6 +39,9 @@ func StartEtcd(members int, args ...string) (*Etcd, error) {
 	return StartEtcdProgram(program, members, append([]string{"--unsafe-no-fsync"}, args...)...)
 }
 
+// withoutCgo keeps a test under the race detector, which needs cgo, from compiling a server a second time.
+const withoutCgo = "CGO_ENABLED=0"
+
 // buildEtcd returns the path of the workspace's etcd. It runs once, because parallel go commands would
 // each compile the same packages.
 var buildEtcd = sync.OnceValues(func() (string, error) {
@@ -46,7 +49,7 @@ var buildEtcd = sync.OnceValues(func() (string, error) {
 		return "", err
 	}
 	build := exec.Command("go", "tool", "-n", "go.etcd.io/etcd/server/v3")
-	build.Env = append(build.Environ(), "GOWORK=auto") // even if the test runs without the workspace
+	build.Env = append(build.Environ(), withoutCgo, "GOWORK=auto") // even if the test runs without the workspace
 	program, err := build.Output()
 	return strings.TrimSpace(string(program)), err
 })

@@ -21,6 +21,7 @@ func StartNATS(t *testing.T, args ...string) (*NATS, error) {
 	suite.Must(t, checkMayBuild())
 	binary := filepath.Join(t.TempDir(), "nats-server")
 	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", binary, "github.com/nats-io/nats-server/v2")
+	build.Env = append(build.Environ(), withoutCgo)
 	if output, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", build, err, output)
 	}
