@@ -20,14 +20,15 @@ func (c messagesRule) tellsOfNewFailure(m, open *Message) bool {
 }
 
 // checkNoHostIsBlamed requires that no message about interruptions names a host in a story in which all outages
-// were outages of the server.
+// were outages of the server. It judges an error by its alert, because the text for --notify is built again later,
+// perhaps at the end of a further outage.
 func (c messagesRule) checkNoHostIsBlamed() {
 	isOfOneProcess := func(o *Outage) bool { return o.Only != nil }
 	hasDeaths := slices.ContainsFunc(c.Processes, func(p *Process) bool { return p.Killed })
 	if !c.cluster.isServer() || len(c.Outages) == 0 || hasDeaths || slices.ContainsFunc(c.Outages, isOfOneProcess) {
 		return
 	}
-	for _, m := range slices.Concat(c.Messages, c.Calls, c.Warnings) {
+	for _, m := range slices.Concat(c.Messages, c.Warnings) {
 		// The nodes can tell that the server was at fault only if processes on two hosts saw all the outages.
 		sawAll := filter(c.Processes, func(p *Process) bool { return p.From < c.Outages[0].From && p.Stopping > m.At })
 		canTell := slices.ContainsFunc(sawAll, func(p *Process) bool { return p.Host != sawAll[0].Host })
