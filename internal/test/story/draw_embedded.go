@@ -20,7 +20,7 @@ func DrawEmbedded(seed uint64) Story {
 	fault := Event{After: d.between(6*second, 20*second), Aim: p.aim(), Action: d.machineFault()}
 	s.Events = slices.Insert(s.Events, d.IntN(len(s.Events)+1), fault)
 
-	s.Quiet = 0 // idle time is expensive here, so the story lasts only until it has settled
+	s.Quiet = s.timeToSettle() // idle time is expensive here, so the story lasts only until it has settled
 	for i, w := range s.Program.Workers {
 		if s.Cluster.NoPorts && w.endsItsProcess() { // it would take the quorum from the others
 			s.Program.Workers[i].Backoff = 30 * second
