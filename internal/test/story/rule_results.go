@@ -36,7 +36,9 @@ func (c resultsRule) checkAllHeard(job Job, s Snapshot, heard []*Heard) {
 		isHeard := slices.ContainsFunc(heard, func(h *Heard) bool {
 			return h.Tick.Equal(result.Tick) && h.Outcome == result.Outcome && h.At <= s.At+noticeTime
 		})
-		if !isHeard && !hadFault {
+		endedAt := max(saving.From, c.tickOf(result.Started.Add(result.Duration)))
+		isAfterJournal := endedAt+noticeTime > c.Quiet.To
+		if !isHeard && !hadFault && !isAfterJournal {
 			c.failf(job.ID, s.At, "OnResult has not heard that tick %s has %s", clock(saving.From), result.Outcome)
 		}
 	}
