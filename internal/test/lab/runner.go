@@ -18,6 +18,8 @@ const (
 	steadyFor = 1200 * time.Millisecond
 	// restWithin is how long the lab waits for that, beyond two TTLs. Check has the real limit.
 	restWithin = 2 * time.Minute
+	// burstWithin ends a burst that waits for ever, as for a server that has died without a fault.
+	burstWithin = 5 * time.Minute
 )
 
 // Outcome is what became of a plan.
@@ -120,6 +122,9 @@ func (r *runner) rest(ctx context.Context) (until time.Duration, err error) {
 
 // burst carries out faults, each in a goroutine of its own.
 func (r *runner) burst(ctx context.Context, faults Burst) error {
+	ctx, cancel := context.WithTimeout(ctx, burstWithin)
+	defer cancel()
+
 	var wg sync.WaitGroup
 	errs := make([]error, len(faults))
 	for i, planned := range faults {
