@@ -103,6 +103,10 @@ func (d dice) finish(s *Story) {
 		s.Events = nil
 		return
 	}
+	if failure, ok := s.Events[0].Action.(PowerFailure); ok && len(failure.For) == 2 {
+		s.tangle() // one machine returns while the survivor is still finding out that both are gone
+		return
+	}
 	s.Quiet = max(s.Quiet, s.timeToSettle())
 	if s.Cluster.isServer() && slices.ContainsFunc(s.Program.children(), func(c Child) bool { return c.Placement.Preempt != nil }) {
 		s.Quiet = max(s.Quiet, 4*minute) // until placement must have come to rest
