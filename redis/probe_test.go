@@ -40,7 +40,7 @@ func TestProbes(t *testing.T) {
 					must(t, err)
 					return cluster.Store()
 				},
-				MakeReadOnly: func() { old.do(t, "CONFIG", "SET", "min-replicas-to-write", "1") },
+				MakeReadOnly: func() { old.do(t, "REPLICAOF", hostOf(next), portOf(next)) },
 				RejectLogins: func() { old.do(t, "ACL", "SETUSER", "app", "resetpass", ">other") },
 			}.TestProbes(t)
 		})

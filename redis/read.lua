@@ -8,8 +8,9 @@ if type(server) == 'string' then
 
 	-- INFO counts the good replicas only if both min-replicas-to-write and min-replicas-max-lag are
 	-- set. CONFIG GET would need a right that also reveals passwords.
+	-- Before version 7, which also added acl_check_cmd, Redis does not apply these settings to scripts.
 	local replication = redis.pcall('info', 'replication')
-	writesAlone = type(replication) == 'string' and not string.find(replication, 'min_slaves_good_slaves:')
+	writesAlone = type(replication) == 'string' and not (redis.acl_check_cmd and string.find(replication, 'min_slaves_good_slaves:'))
 end
 
 local fields = #ARGV == 0 and redis.call('hgetall', KEYS[1]) or {}

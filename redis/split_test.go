@@ -158,13 +158,19 @@ func TestWarningAboutAnUnfencedPrimary(t *testing.T) {
 	failover := client.NewFailoverClient(&client.FailoverOptions{MasterName: "main", SentinelAddrs: []string{sentinel.addr()}, ReadTimeout: patience})
 	plain := client.NewClient(&client.Options{Addr: primary.addr(), ReadTimeout: patience})
 
+	primary.do(t, "CONFIG", "SET", "min-replicas-to-write", 1)
+	ifIgnored := 0
+	if primary.try(t, "EVAL", "return redis.call('del', 'none')", 0).Err() == nil { // as before Redis 7
+		ifIgnored = 1
+	}
+
 	for name, c := range map[string]struct {
 		open                    opener
 		replicas, lag, warnings int
 	}{
 		"the defaults":     {open: as("app", sentinel), lag: 10},
 		"few rights":       {open: as("app", locked), lag: 10, warnings: 1},
-		"both settings":    {open: as("app", locked), replicas: 1, lag: 3},
+		"both settings":    {open: as("app", locked), replicas: 1, lag: 3, warnings: ifIgnored},
 		"a lag of zero":    {open: as("app", locked), replicas: 1, warnings: 1},
 		"no right to INFO": {open: as("limited", locked), lag: 10},
 		"no Sentinel":      {open: as("app", primary), lag: 10},
