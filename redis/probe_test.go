@@ -61,10 +61,14 @@ func prober(t *testing.T, url string) func() error {
 
 func TestProbeLogsInWithAllOptionsOfTheNode(t *testing.T) {
 	t.Parallel()
+	const query = "?auth_empty_password=true"
+	if _, err := client.ParseURL("redis://host" + query); err != nil {
+		t.Skipf("this version of go-redis lacks the option: %v", err)
+	}
 	server := startServer(t)
 	server.do(t, "ACL", "SETUSER", "app", "nopass")
 	server.do(t, "CONFIG", "SET", "requirepass", "other")
-	must(t, prober(t, "redis://app@"+server.addr()+"?auth_empty_password=true")())
+	must(t, prober(t, "redis://app@"+server.addr()+query)())
 }
 
 // Such a login cannot lock an account, and may succeed later without a change of the node's password.
