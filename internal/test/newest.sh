@@ -11,6 +11,9 @@ resolve() { go list "$modfile" -m -f '{{.Version}}' "$1"; }
 
 modules=$(go list "$modfile" -m -f '{{if not (or .Main .Indirect .Replace)}}{{.Path}}{{end}}' all)
 for module in $modules; do
+	# Only a test imports these, and the NATS server builds only with the versions that it requires itself.
+	case $module in github.com/nats-io/nkeys | github.com/nats-io/jwt/v2) continue ;; esac
+
 	version=$(resolve "$module@upgrade")
 	until output=$(go get "$modfile" "$module@$version" 2>&1); do
 		# Any other error, such as one of the network, must not pass for "there is nothing newer".
