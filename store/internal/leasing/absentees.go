@@ -1,6 +1,9 @@
 package leasing
 
-import "time"
+import (
+	"maps"
+	"time"
+)
 
 // followTime is how long a node tries to follow a peer that has announced a move. The node's probes may keep
 // reaching its own server for a while, because the server's name may still resolve to the old address. If
@@ -14,8 +17,9 @@ type absentees struct {
 	// deleted.
 	awaited map[string]session
 
-	mover   string  // the first node that has announced a move, or ""
-	movedAt Instant // when it did so
+	// movers maps the name of each node that has announced a move to the time of that announcement, until
+	// that node has come back. A stale name may lead one of them back while the others stay away.
+	movers map[string]Instant
 
 	isLeftBehind bool // this node must run no child: see Node.leftBehindAt
 }
@@ -37,21 +41,30 @@ func (a *absentees) noteRenewal(s *session, isBack bool, now Instant) {
 		a.await(s)
 	}
 
-	switch {
-	case s.Moving && !a.mustFollow():
-		a.mover, a.movedAt = s.Node, now
-	case !s.Moving && s.Node == a.mover:
-		a.mover = ""
+	if !s.Moving {
+		delete(a.movers, s.Node)
+	} else if _, isKnown := a.movers[s.Node]; !isKnown {
+		if a.movers == nil {
+			a.movers = map[string]Instant{}
+		}
+		a.movers[s.Node] = now
 	}
 }
 
-func (a *absentees) mustFollow() bool { return a.mover != "" }
+func (a *absentees) mustFollow() bool { return len(a.movers) > 0 }
+
+// movedAt returns the time of the earliest announcement that this node must follow, or Never.
+func (a *absentees) movedAt() Instant {
+	first := Never
+	for _, at := range a.movers {
+		first = min(first, at)
+	}
+	return first
+}
 
 // confirm records that a probe has reached this node's own server.
 func (a *absentees) confirm(now Instant) {
-	if now.Sub(a.movedAt) >= followTime {
-		a.mover = ""
-	}
+	maps.DeleteFunc(a.movers, func(_ string, at Instant) bool { return now.Sub(at) >= followTime })
 }
 
 func (a *absentees) stopAwaiting() { a.awaited = nil }

@@ -59,7 +59,7 @@ func (n *Node) leftBehindAt() Instant {
 	ttl := n.config.TTL
 	at := n.isolation.stopAt(ttl)
 	if n.absentees.mustFollow() {
-		at = min(at, n.absentees.movedAt.Add(ttl/2))
+		at = min(at, n.absentees.movedAt().Add(ttl/2))
 	}
 
 	// A peer's silence counts only if the server has been storing this node's renewals meanwhile.

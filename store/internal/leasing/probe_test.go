@@ -144,6 +144,26 @@ func TestNodeWithAStaleNameRunsNoChildBehindAPeerThatHasMoved(t *testing.T) {
 	})
 }
 
+func TestNodeStaysBehindUntilEveryPeerThatHasMovedIsBack(t *testing.T) {
+	onSite(t, 3, func(_ *testing.T, w *world, holder *process) {
+		behind := w.standbyOf(holder)
+		behind.link.lag = followTime
+		isOnOld := func(p *process) bool { return p != behind && p.link.on == w.site.old }
+		for w.failOver(0, false, 0); slices.ContainsFunc(w.nodes, isOnOld); {
+			w.run(w.now + 100*time.Millisecond)
+		}
+
+		// The first node that has moved follows a stale name back, and dies.
+		holder.link.lag = forEver
+		w.watchOn(holder, w.site.old)
+		w.run(w.now + time.Second)
+		w.crashes(holder)
+
+		w.wantOneChild(followTime + worldTTL)
+		w.checkSettled(w.site.next)
+	})
+}
+
 func TestNodeThatCannotLogInNeverTakesOverBehindAPeerThatHasMoved(t *testing.T) {
 	for _, fault := range []loginFault{loginRefused, loginHeld, loginDenied, loginFull} {
 		onSite(t, 2, func(_ *testing.T, w *world, holder *process) {
