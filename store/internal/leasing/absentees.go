@@ -18,8 +18,11 @@ type absentees struct {
 	awaited map[string]session
 
 	// movers maps the name of each node that has announced a move to the time of that announcement, until
-	// that node has come back. A stale name may lead one of them back while the others stay away.
+	// that node has come back. A stale name may lead one of them back while the others stay away. If it has
+	// led this node back, the peers that stay away are movers too.
 	movers map[string]Instant
+
+	togetherAt Instant // when this node sent the last renewal that was confirmed while there was no mover
 
 	isLeftBehind bool // this node must run no child: see Node.leftBehindAt
 }
@@ -41,14 +44,25 @@ func (a *absentees) noteRenewal(s *session, isBack bool, now Instant) {
 		a.await(s)
 	}
 
-	if !s.Moving {
+	switch _, isMover := a.movers[s.Node]; {
+	case s.Moving && !isMover:
+		a.follow(s.Node, now)
+	case !s.Moving && isMover:
 		delete(a.movers, s.Node)
-	} else if _, isKnown := a.movers[s.Node]; !isKnown {
-		if a.movers == nil {
-			a.movers = map[string]Instant{}
-		}
-		a.movers[s.Node] = now
 	}
+}
+
+func (a *absentees) noteOwnRenewal(sentAt Instant) {
+	if !a.mustFollow() {
+		a.togetherAt = sentAt
+	}
+}
+
+func (a *absentees) follow(node string, movedAt Instant) {
+	if a.movers == nil {
+		a.movers = map[string]Instant{}
+	}
+	a.movers[node] = movedAt
 }
 
 func (a *absentees) mustFollow() bool { return len(a.movers) > 0 }
@@ -70,7 +84,7 @@ func (a *absentees) confirm(now Instant) {
 func (a *absentees) stopAwaiting() { a.awaited = nil }
 
 // noteNewServer forgets the nodes of the previous server. A roll call waits for them.
-func (a *absentees) noteNewServer() { *a = absentees{isLeftBehind: a.isLeftBehind} }
+func (a *absentees) noteNewServer() { a.awaited, a.movers = nil, nil }
 
 // setLeftBehind sets a.isLeftBehind, and reports whether the value has changed.
 func (a *absentees) setLeftBehind(isLeftBehind bool) (changed bool) {

@@ -12,7 +12,7 @@ const staleTime = time.Minute
 type location struct {
 	server string // Changes.Server; "" if the node makes no probes
 
-	left      string  // the previous server, or ""
+	left      string  // the latest server that seems to have been replaced, or ""
 	arrivedAt Instant // when server last changed
 	strayedAt Instant // since when probes have reached only what seems to be a former primary; or zero
 
@@ -24,27 +24,49 @@ type location struct {
 	switchAt Instant // zero once the driver has been told
 }
 
-// noteSnapshot records the server of a snapshot, and reports whether it has changed.
-func (l *location) noteSnapshot(server string, now Instant) bool {
+// arrival says where a snapshot has come from.
+type arrival int
+
+const (
+	sameServer arrival = iota
+	otherServer
+	formerPrimary // a reconnect has led back to the server that this node has just left
+)
+
+// noteSnapshot records the server of a snapshot. ownBeat is the Beat of this node's latest renewal on that server,
+// and newestBeat that of any node.
+func (l *location) noteSnapshot(server string, ownBeat, newestBeat uint64, clock clock) arrival {
+	isSwitch := l.isMoving && l.switchAt == 0
 	l.isMoving = l.switchAt != 0
 	if server == l.server {
-		return false
+		return sameServer
 	}
 
 	// A reconnect has reached another server before the move was complete. Withdraw the announcement, or the
 	// nodes on the new server would think that this node is leaving them.
 	if l.isMoving {
-		l.isMoving, l.switchAt = false, now
+		l.isMoving, l.switchAt = false, clock.now
 	}
 
-	// If the node is back on its previous server, a reconnect may have followed a stale name. Do not record
-	// the server that it has just left as a former primary, so that the node is free to go there again.
-	left := l.server
-	if server == l.left && l.server != "" {
-		left, l.doubtUntil = "", now.Add(failOverTime)
+	// If a stale name may have led here, the server that the node comes from is no former primary, and the node
+	// must stay free to go there again.
+	isBack := server == l.left && server != "" && l.server != ""
+	isEarly := l.server != "" && !isSwitch && clock.now.Sub(l.arrivedAt) < staleTime
+	settledAt := clock.timeOfDayAt(l.arrivedAt.Add(watchPause)) // an earlier Beat may be from before that move
+	isOlder := func(beat uint64) bool { return int64(beat) < settledAt.UnixMilli() }
+	if isBack || isEarly && isOlder(newestBeat) {
+		l.doubtUntil = clock.now.Add(failOverTime)
+	} else {
+		l.left = l.server
 	}
-	l.server, l.left, l.arrivedAt, l.strayedAt = server, left, now, 0
-	return true
+
+	// After a real switch back, replication has brought the renewals that the node has sent meanwhile.
+	found := otherServer
+	if isBack && isEarly && isOlder(ownBeat) {
+		found = formerPrimary
+	}
+	l.server, l.arrivedAt, l.strayedAt = server, clock.now, 0
+	return found
 }
 
 // mayMoveTo records that a probe has found another writable server, and reports whether the node may move

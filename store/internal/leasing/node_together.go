@@ -21,6 +21,34 @@ func (n *Node) noteFailure() {
 	n.outage.noteFailure(n.now)
 }
 
+// peersMissingFrom returns the live peers that do not work on the server of a snapshot: it lacks their last
+// renewal, or says that they have moved. Call it before the snapshot is applied.
+func (n *Node) peersMissingFrom(snapshot []Record) (names []string) {
+	for _, r := range snapshot {
+		if s := n.sessions.byKey[r.key]; s != nil && n.isPeer(s) && s.isLive() && (r.session.Beat < s.Beat || r.session.Moving) {
+			names = append(names, s.Node)
+		}
+	}
+	return names
+}
+
+// noteServer records the server of a snapshot.
+//
+// On a former primary this node's renewals succeed, while its session on the new primary expires. So it follows the
+// peers that are elsewhere, as if they had announced a move at its last renewal among them.
+func (n *Node) noteServer(snapshot Changes, elsewhere []string) {
+	ownBeat, newestBeat := beatsOf(snapshot.Records, func(key string) bool { return nodeKey(key) == n.config.Key })
+	arrival := n.location.noteSnapshot(snapshot.Server, ownBeat, newestBeat, n.clock)
+	if arrival != sameServer {
+		n.absentees.noteNewServer()
+	}
+	if arrival == formerPrimary {
+		for _, name := range elsewhere {
+			n.absentees.follow(name, max(n.absentees.togetherAt, n.now.Add(-n.config.TTL/2)))
+		}
+	}
+}
+
 // notePeerRenewal is called when the Beat of another session rises: at a renewal, or when the session ends.
 func (n *Node) notePeerRenewal(s *session) {
 	if !n.watch.synced || !n.isPeer(s) || s.Ended && !s.Closed {

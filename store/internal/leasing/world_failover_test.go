@@ -1,6 +1,7 @@
 package leasing
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"runtime/debug"
@@ -48,7 +49,8 @@ type site struct {
 	wakeAt         time.Duration // the end of the old server's stall at faultAt
 	crashes        int           // how many more nodes the aimed faults may kill
 
-	byProbe *process // the process that is switching connections just now
+	byProbe   *process       // the process that is switching connections just now
+	onArrival func(*process) // if not nil, called whenever a process connects to the next server
 
 	// The first node on the next server.
 	pioneer       *process
@@ -76,7 +78,8 @@ func newSite(seed uint64, nodes, ids, crowd int, tell func(string)) *world {
 // resolve returns the server to which a login of p leads now.
 func (w *world) resolve(p *process) *server {
 	s, l := w.site, p.link
-	isStale := l.on == s.next && w.now < l.movedAt+l.strayFor && w.IntN(2) == 0
+	mayBeStale := l.on == s.next && w.now < l.movedAt+l.strayFor || w.now < l.staleUntil
+	isStale := mayBeStale && w.IntN(2) == 0
 	if w.now < s.moveAt+l.lag || w.now >= s.backAt || isStale {
 		return s.old
 	}
@@ -92,12 +95,13 @@ func (w *world) noteArrival(p *process, at *server) {
 		s.pioneerProbed = s.byProbe == p && p.own.current.Moving
 	case at == s.old && s.byProbe == p && w.now < s.backAt && w.now < p.link.movedAt+staleTime:
 		w.breaks(ruleNoWayBack, p.name, " returns")
-	case at == s.old && s.pioneer == p && w.now < s.backAt: // a reconnect has followed a stale name
-		s.pioneerProbed, s.pioneerIsPeer = false, false
 	}
 	s.isAnnouncementLost = s.isAnnouncementLost || s.byProbe == p && w.now > s.wakeAt && w.now < s.old.commitsAt
 	if p.link.on != nil {
 		p.link.movedAt = w.now
+	}
+	if at == s.next && s.onArrival != nil {
+		s.onArrival(p)
 	}
 }
 
@@ -216,6 +220,43 @@ func (w *world) playFailOver() {
 	}
 }
 
+// playStaleName replaces a primary that stays writable. For up to a minute after a node has moved, its
+// connections to the next server break, and half of its logins reach the old one.
+func (w *world) playStaleName() {
+	s := w.site
+	w.aimed = false // those faults cause moves without an announcement, of which a stale name leaves no sign
+	w.failOver(0, false, 0)
+	w.say(nil, "FAILS OVER")
+	for _, p := range w.nodes {
+		p.link.loginTime = time.Duration(w.IntN(2)) * w.upTo(loginHeadStart)
+		if w.IntN(4) == 0 {
+			p.link.lag = w.upTo(routineInterval + worldTTL)
+		}
+	}
+	startsLate := w.IntN(2) == 0
+	s.onArrival = func(p *process) {
+		if p.host == lateHost {
+			return
+		}
+		p.link.staleUntil = cmp.Or(p.link.staleUntil, w.now+w.upTo(staleTime))
+		pause := w.upTo([]time.Duration{4 * maxDelay, 2 * worldTTL}[w.IntN(2)])
+		w.input(p, pause, func() {
+			if w.now < p.link.staleUntil && p.link.on == s.next && p.link.watched == s.next {
+				p.HandleWatchError()
+				w.reconnect(p)
+			}
+		})
+		w.after(time.Second, func() { // a node that has not moved yet would have no sign of the late node
+			if startsLate && !slices.ContainsFunc(w.nodes, func(p *process) bool { return p.link.on == s.old }) {
+				startsLate = false
+				w.boot(lateHost, 1)
+			}
+		})
+	}
+	w.run(w.now + routineInterval + worldTTL + staleTime + leaveWithin)
+	w.checkSettled(s.next)
+}
+
 // checkSettled checks that all nodes are on the primary, and that each id has one child.
 func (w *world) checkSettled(primary *server) {
 	for _, p := range w.nodes {
@@ -247,7 +288,12 @@ func simulateSite(profile string, seed uint64, tell func(string)) (w *world) {
 	return w
 }
 
-var siteProfiles = map[string]func(*world){"stalls": (*world).playStalls, "fail-over": (*world).playFailOver, "split": (*world).playSplit}
+var siteProfiles = map[string]func(*world){
+	"stalls":     (*world).playStalls,
+	"fail-over":  (*world).playFailOver,
+	"stale-name": (*world).playStaleName,
+	"split":      (*world).playSplit,
+}
 
 // In this run, all nodes of a crowd give their ids up, and so rest.
 func TestRestingNodeThatIsLeftBehindKeepsProbing(t *testing.T) {

@@ -52,9 +52,10 @@ type link struct {
 	faultUntil time.Duration
 	password   byte
 
-	lag      time.Duration // how much later this process sees the server's name move
-	strayFor time.Duration // for this long after its move, half of its logins reach the old server
-	movedAt  time.Duration
+	lag        time.Duration // how much later this process sees the server's name move
+	strayFor   time.Duration // for this long after its move, half of its logins from the next server reach the old one
+	staleUntil time.Duration // until then, half of all its logins reach the old server
+	movedAt    time.Duration
 
 	replicas int // a load balancer sends this many logins to replicas before each that reaches the primary
 	logins   int
