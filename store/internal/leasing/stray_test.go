@@ -90,6 +90,23 @@ func TestNodeThatIsLedBackStillFollowsAnAnnouncement(t *testing.T) {
 	})
 }
 
+// The old server has expired the holder's session, so the holder begins another there.
+func TestSessionThatWasReplacedEndsOnlyAfterItsChild(t *testing.T) {
+	onSite(t, 3, func(t *testing.T, w *world, holder *process) {
+		behind := w.standbyOf(holder)
+		behind.link.lag = routineInterval + staleTime
+		w.moveToNext(slices.DeleteFunc(slices.Clone(w.nodes), func(p *process) bool { return p == behind })...)
+		w.run(w.now + worldTTL)
+		w.stray(holder, staleTime)
+		if w.run(w.now + worldTTL/2); holder.own.count == 1 {
+			t.Error("the holder still has its first session")
+		}
+		w.watchOn(holder, w.site.next) // while its child is stopping
+		w.wantOneChild(followTime)
+		w.checkSettled(w.site.next)
+	})
+}
+
 func TestNodeThatHasNeverSeenTheFormerPrimaryLeavesItAtOnce(t *testing.T) {
 	onSite(t, 2, func(t *testing.T, w *world, _ *process) {
 		w.moveToNext(w.nodes...)
