@@ -24,6 +24,10 @@ type absentees struct {
 
 	togetherAt Instant // when this node sent the last renewal that was confirmed while there was no mover
 
+	// A mover may come back with a child that has begun on the other server. By settledAt, it has stored that
+	// lease here, or stopped the child.
+	settledAt Instant
+
 	isLeftBehind bool // this node must run no child: see Node.leftBehindAt
 }
 
@@ -49,6 +53,7 @@ func (a *absentees) noteRenewal(s *session, isBack bool, now Instant) {
 		a.follow(s.Node, now)
 	case !s.Moving && isMover:
 		delete(a.movers, s.Node)
+		a.settledAt = max(a.settledAt, now.Add(time.Duration(s.TTL)*time.Millisecond/2))
 	}
 }
 
@@ -84,7 +89,7 @@ func (a *absentees) confirm(now Instant) {
 func (a *absentees) stopAwaiting() { a.awaited = nil }
 
 // noteNewServer forgets the nodes of the previous server. A roll call waits for them.
-func (a *absentees) noteNewServer() { a.awaited, a.movers = nil, nil }
+func (a *absentees) noteNewServer() { a.awaited, a.movers, a.settledAt = nil, nil, 0 }
 
 // setLeftBehind sets a.isLeftBehind, and reports whether the value has changed.
 func (a *absentees) setLeftBehind(isLeftBehind bool) (changed bool) {

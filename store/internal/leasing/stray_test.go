@@ -90,6 +90,21 @@ func TestNodeThatIsLedBackStillFollowsAnAnnouncement(t *testing.T) {
 	})
 }
 
+// The standby has missed the move, and the old server has a newer token than the holder's.
+func TestNoLeaseBeginsBesideTheChildOfAPeerThatIsBack(t *testing.T) {
+	onSite(t, 2, func(_ *testing.T, w *world, holder *process) {
+		w.standbyOf(holder).link.lag = routineInterval + staleTime
+		w.moveToNext(holder)
+		w.run(w.now + 2*worldTTL)
+		id := w.site.old.records[idKey(w.ids[0])]
+		id.id.Token, id.id.Holder = uint64(holder.timeOfDay().UnixMilli()), ""
+		w.storeOn(w.site.old, id)
+		w.run(w.now + time.Second)
+		w.stray(holder, staleTime)
+		w.wantOneChild(worldTTL)
+	})
+}
+
 // The old server has expired the holder's session, so the holder begins another there.
 func TestSessionThatWasReplacedEndsOnlyAfterItsChild(t *testing.T) {
 	onSite(t, 3, func(t *testing.T, w *world, holder *process) {
