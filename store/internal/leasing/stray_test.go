@@ -105,6 +105,20 @@ func TestNoLeaseBeginsBesideTheChildOfAPeerThatIsBack(t *testing.T) {
 	})
 }
 
+// The holder moves again while the withdrawal of its last announcement is on its way.
+func TestSecondMoveIsAnnouncedAgain(t *testing.T) {
+	onSite(t, 2, func(_ *testing.T, w *world, holder *process) {
+		standby := w.standbyOf(holder)
+		standby.link.lag = routineInterval + staleTime
+		w.moveToNext(holder)
+		w.site.old.commitsAt = w.now + 100*time.Millisecond
+		w.watchOn(holder, w.site.old)
+		holder.link.found = w.site.next
+		w.input(holder, 50*time.Millisecond, func() { holder.location.beginMove(holder.now.Add(time.Second)) })
+		w.wantOneChild(staleTime)
+	})
+}
+
 // The old server has expired the holder's session, so the holder begins another there.
 func TestSessionThatWasReplacedEndsOnlyAfterItsChild(t *testing.T) {
 	onSite(t, 3, func(t *testing.T, w *world, holder *process) {
