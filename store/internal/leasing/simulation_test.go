@@ -109,11 +109,11 @@ func (w *world) runToEnd() {
 	w.checkStoredCheckpoints()
 }
 
-// recoveryLimit allows for the time-out of a silent watch, and for the roll call that the next watch may
-// begin. A resting node that has sent a renewal gives its watch a whole TTL.
+// recoveryLimit allows for the time-out of a silent watch, and for the roll call or the expiry that the next
+// watch may begin. A resting node that has sent a renewal gives its watch a whole TTL.
 func (w *world) recoveryLimit() time.Duration {
 	const rollCall, margin = worldTTL, worldTTL / 6
-	silence := max(idleWatchTimeout(worldTTL), min(w.lateCall-w.calm, worldTTL))
+	silence := max(idleWatchTimeout(worldTTL), min(w.lateNews-w.calm, worldTTL))
 	return silence + rollCall + margin
 }
 
