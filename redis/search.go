@@ -110,6 +110,11 @@ func (s *survey) add(vote location) {
 		}
 		return cmp.Or(cmp.Compare(a.epoch, b.epoch), byVotes)
 	})
+
+	// The Sentinels may give this login different rights.
+	for _, v := range s.votes {
+		s.downAfter = cmp.Or(s.downAfter, v.downAfter)
+	}
 }
 
 // updateMembers replaces known and voters by what the votes announce, unless they announce

@@ -158,6 +158,12 @@ func TestWarningAboutAnUnfencedPrimary(t *testing.T) {
 	failover := client.NewFailoverClient(&client.FailoverOptions{MasterName: "main", SentinelAddrs: []string{sentinel.addr()}, ReadTimeout: patience})
 	plain := client.NewClient(&client.Options{Addr: primary.addr(), ReadTimeout: patience})
 
+	// A node of the first Sentinel then asks the second too, which does not tell it down-after-milliseconds.
+	await(t, "the Sentinels know each other", func() bool {
+		others, _ := sentinel.try(t, "SENTINEL", "SENTINELS", "main").Slice()
+		return len(others) > 0
+	})
+
 	primary.do(t, "CONFIG", "SET", "min-replicas-to-write", 1)
 	ifIgnored := 0
 	if primary.try(t, "EVAL", "return redis.call('del', 'none')", 0).Err() == nil { // as before Redis 7
@@ -185,8 +191,10 @@ func TestWarningAboutAnUnfencedPrimary(t *testing.T) {
 			must(t, err)
 			closeLater(t, node)
 
-			storetest.First(t, node.Store())
-			storetest.First(t, node.Store()) // as after a reconnect
+			for range 3 { // each reconnect asks the Sentinels again, and either may answer first
+				storetest.First(t, node.Store())
+				primary.do(t, "CLIENT", "KILL", "TYPE", "pubsub")
+			}
 			if got := log.count("set min-replicas-to-write"); got != c.warnings {
 				t.Errorf("%d warnings, want %d", got, c.warnings)
 			}
