@@ -3,6 +3,7 @@ package coordinator
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -61,7 +62,12 @@ func (d *disk) passTo(p *process) {
 
 func (d *disk) restore(p *process) {
 	d.settle(p.w)
+	before := d.ids
 	d.ids = d.ids.With("folder-" + p.name)
+	for id := range strings.FieldsSeq(string(before)) {
+		p.w.forgottenIDs[id] = !d.ids.Has(id)
+	}
+
 	var records []Record
 	for _, id := range slices.Sorted(maps.Keys(d.records)) {
 		records = append(records, d.records[id])

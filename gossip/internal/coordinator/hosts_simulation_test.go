@@ -226,7 +226,7 @@ func TestSimulationWithSharedPorts(t *testing.T) {
 	var afterAll, shortened int
 	for _, seed := range seedRange(max(*seeds/50, 10)) {
 		s := newSharedPorts(seed)
-		s.play(t, s.run.run, s.outwaitFolders, s.checkEnd)
+		s.play(t, s.run.run, s.outwaitFolders, s.outlastForgottenIDs, s.checkEnd)
 		afterAll, shortened = afterAll+s.afterAll, shortened+s.shortened
 	}
 	t.Logf("%d loads have followed a power failure of all machines, %d before all were back", afterAll, shortened)

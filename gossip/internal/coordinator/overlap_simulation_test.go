@@ -89,7 +89,7 @@ func TestSimulationWithOverlappingDeploys(t *testing.T) {
 	var takeovers, afterAll int
 	for _, seed := range seedRange(max(*seeds/100, 6)) {
 		s := newOverlaps(seed)
-		s.play(t, s.run.run, s.checkEnd)
+		s.play(t, s.run.run, s.outlastForgottenIDs, s.checkEnd)
 		takeovers, afterAll = takeovers+s.takeovers, afterAll+s.afterAll
 	}
 	t.Logf("%d folders were taken over, and %d loads have followed a power failure of all machines", takeovers, afterAll)
