@@ -114,6 +114,12 @@ func newSickRun(p sickness, seed uint64) *sickRun {
 		s.judgedFrom = sickAt + 2*(s.down+s.up)
 	}
 
+	// A machine that is up so briefly may need minutes for its first return. Until then it has dropped out only once, so it
+	// may get an id once more. That would weigh too much in a short run.
+	if !p.isPartial && s.up < sec {
+		s.lasts = sickAt + 5*time.Minute
+	}
+
 	s.after(5*sec, func() {
 		for _, q := range s.processes() {
 			s.want(q, jobID)
