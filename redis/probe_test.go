@@ -3,6 +3,7 @@
 package redis_test
 
 import (
+	"os"
 	"testing"
 
 	client "github.com/redis/go-redis/v9"
@@ -62,8 +63,8 @@ func prober(t *testing.T, url string) func() error {
 func TestProbeLogsInWithAllOptionsOfTheNode(t *testing.T) {
 	t.Parallel()
 	const query = "?auth_empty_password=true"
-	if _, err := client.ParseURL("redis://host" + query); err != nil {
-		t.Skipf("this version of go-redis lacks the option: %v", err)
+	if _, err := client.ParseURL("redis://host" + query); err != nil && os.Getenv("GOWORK") == "off" {
+		t.Skipf("the oldest go-redis, which only a test without the workspace gets, lacks the option: %v", err)
 	}
 	server := startServer(t)
 	server.do(t, "ACL", "SETUSER", "app", "nopass")
