@@ -408,3 +408,32 @@ func TestHolderGetsATokenAboveThatOfAReleasedLease(t *testing.T) {
 		t.Errorf("the holder has the token %d, and the released lease had %d", token, released.token)
 	}
 }
+
+// The only survivor of the other group has frozen, so no groups meet. The clock of the holder is behind.
+func TestHolderGetsATokenAboveThatOfADeadHolder(t *testing.T) {
+	for name, noticesFor := range map[string]time.Duration{"the end is recorded": PeerTimeout, "the end is not recorded": 0} {
+		s := newScenario(t, 2)
+		s.hosts[0].skew, s.hosts[1].skew = time.Hour, time.Minute
+		survivor := s.node()
+		dead := s.node(survivor)
+		s.want(dead)
+		s.pass(sec)
+		lost := dead.wants["id"].token
+		survivor.frozen = noticesFor == 0
+		dead.kill()
+		s.pass(noticesFor)
+		survivor.frozen = true
+
+		holder := s.node()
+		s.want(holder)
+		s.pass(10 * sec)
+		survivor.wake()
+		holder.join(survivor)
+		s.pass(2 * PeerTimeout)
+
+		s.runsOn(holder)
+		if token := holder.wants["id"].token; lost == 0 || token <= lost {
+			t.Errorf("%s: the holder has the token %d, and the dead one had %d", name, token, lost)
+		}
+	}
+}

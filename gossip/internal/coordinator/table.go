@@ -59,11 +59,13 @@ func (t *table) get(id string) Record {
 	return Record{ID: id}
 }
 
-// topToken returns the highest token that an id's records contain, either in a checkpoint or in the End of a
-// released lease. It returns zero if they contain no token.
-func (t *table) topToken(id string) (token uint64) {
-	for _, end := range t.get(id).Ends {
-		token = max(token, end.Token)
+// topToken returns the highest token that an id's records show, or zero. Checkpoints and released leases have
+// their tokens. For any other lease, such as a dead holder's, it uses Won: a token is at least the time of its grant.
+func (t *table) topToken(id string) uint64 {
+	record := t.get(id)
+	token := uint64(record.Last.Won)
+	for _, end := range record.Ends {
+		token = max(token, end.Token, uint64(end.Won))
 	}
 	for slot := range hooks.NumSlots {
 		if r := t.checkpoints[recordID(id, slot)]; r != nil {
