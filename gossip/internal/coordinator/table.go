@@ -59,13 +59,13 @@ func (t *table) get(id string) Record {
 	return Record{ID: id}
 }
 
-// topToken returns the highest token that an id's records show, or zero. Checkpoints and released leases have
-// their tokens. For any other lease, such as a dead holder's, it uses Won: a token is at least the time of its grant.
+// topToken returns the highest token that an id's records contain, or zero. A released lease or a checkpoint may
+// have a token that no coordinator has noted in this copy.
 func (t *table) topToken(id string) uint64 {
 	record := t.get(id)
-	token := uint64(record.Last.Won)
+	token := record.TopToken
 	for _, end := range record.Ends {
-		token = max(token, end.Token, uint64(end.Won))
+		token = max(token, end.Token)
 	}
 	for slot := range hooks.NumSlots {
 		if r := t.checkpoints[recordID(id, slot)]; r != nil {
