@@ -217,6 +217,33 @@ func TestTokensGrowAcrossARestartWithTheClockSetBack(t *testing.T) {
 	}
 }
 
+// The dead node never met the holder, whose clock is behind. Only its raised token is above the holder's.
+func TestHolderGetsATokenAboveThatInAReturningFolder(t *testing.T) {
+	f, _ := newDurableFleet(t, 2)
+	f.hosts[1].skew = f.hosts[0].skew - 5*sec
+	dead := f.boot(0)
+	f.queue(dead)
+	f.pass(10 * sec)
+	dead.input(func() {
+		dead.node.grant(dead.node.list.holderOf("id"))
+		dead.node.updateRecord("id")
+	})
+	f.pass(2 * TickEvery)
+	lost := f.tokenOf(dead)
+	f.killAll()
+
+	holder := f.boot(1)
+	f.queue(holder)
+	if f.tokenOf(holder) >= lost {
+		t.Fatal("the holder's first token is not the lower one")
+	}
+	f.boot(0)
+	f.pass(sec)
+	if token := f.tokenOf(holder); token <= lost {
+		t.Errorf("the holder has the token %d, and the dead one had %d", token, lost)
+	}
+}
+
 func TestPowerFailureIsRecordedWhenItHappened(t *testing.T) {
 	f, _ := newDurableFleet(t, 1)
 	a := f.boot(0)
