@@ -16,7 +16,7 @@ func TestDefinitionHasAllThatAFileSaysAboutAJob(t *testing.T) {
 	}
 	original := definitionIn("A=1\nB=2\n# highlander: --retries 1\n0 2 * * * ./backup%in\n")
 	if want := "0 2 * * *\x00./backup\x00in\n\x00--retries 1\x00A=1\x00B=2"; original != want {
-		t.Errorf("the definition is %q, but nodes of 0.10 have %q", original, want)
+		t.Errorf("the definition is %q, but nodes of the last release have %q", original, want)
 	}
 
 	for text, isAlike := range map[string]bool{
