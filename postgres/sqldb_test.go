@@ -12,7 +12,7 @@ import (
 	"highlander/store"
 )
 
-// openDB uses the driver of pgx. The tests that also use lib/pq are in integration/postgres.
+// openDB uses the driver of pgx. The tests that also use lib/pq are in tests/libraries/postgres.
 func openDB(t *testing.T, url string) *sql.DB {
 	t.Helper()
 	db, err := sql.Open("pgx", url)

@@ -1,6 +1,5 @@
 // Package manual gives tests the code blocks of the pages in docs/, so that they run what a reader
-// would type. Its own tests check the manual as a whole: its links, that a test takes each block of
-// the guides, and that the troubleshooting page agrees with the source.
+// would type. The checks of the manual as a whole are in tests/source/manual.
 package manual
 
 import (
@@ -45,7 +44,7 @@ func Read(t testing.TB, page string) string {
 // Blocks returns all code blocks of a page.
 func Blocks(t testing.TB, page string) []CodeBlock {
 	t.Helper()
-	_, blocks := split(Read(t, page))
+	_, blocks := Split(Read(t, page))
 	return blocks
 }
 
@@ -60,8 +59,8 @@ func Block(t testing.TB, page, beginning string) string {
 	return blocks[0].Text
 }
 
-// split separates the code blocks of a page from its other lines.
-func split(markdown string) (prose []string, blocks []CodeBlock) {
+// Split separates the code blocks of a page from its other lines.
+func Split(markdown string) (prose []string, blocks []CodeBlock) {
 	var open *CodeBlock
 	var indent string
 	for line := range strings.Lines(markdown) {

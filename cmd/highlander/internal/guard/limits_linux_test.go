@@ -9,7 +9,7 @@ import (
 	"highlander/internal/test/suite"
 )
 
-// Package internal/test/programs has real limits and real runtimes.
+// Package tests/platforms/programs has real limits and real runtimes.
 func TestNoCgroupIsMadeBelowALimit(t *testing.T) {
 	for limit, hides := range map[string]bool{
 		"memory.max=536870912":  true,

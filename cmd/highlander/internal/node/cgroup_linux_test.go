@@ -9,7 +9,7 @@ import (
 	"highlander/internal/test/suite"
 )
 
-// This test limits the whole process, so it must not be parallel. internal/test/programs also runs it
+// This test limits the whole process, so it must not be parallel. tests/platforms/programs also runs it
 // on cgroup v2.
 func TestRemedyNamesARealCPULimit(t *testing.T) {
 	suite.NeedCI(t)
