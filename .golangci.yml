@@ -8,7 +8,7 @@ linters:
   default: standard
 
 issues:
-  # Only lines that changed since 0.10 are reported. Git follows moved files.
-  new-from-rev: b10c9d40
+  # Only lines that changed since 0.11 are reported. Git follows moved files.
+  new-from-rev: 23c5222d
   max-issues-per-linter: 0
   max-same-issues: 0

@@ -11,8 +11,8 @@ import (
 
 const (
 	// The hosts start from the last release.
-	releasedVersion = "0.10.0"
-	releasedCommit  = "b10c9d40"
+	releasedVersion = "0.11.0"
+	releasedCommit  = "23c5222d"
 
 	onRedis = "HIGHLANDER_CLUSTER=redis://db:6379?ttl=6s"
 

@@ -61,7 +61,7 @@ var apiChange = regexp.MustCompile(`^- (?:(?:\S*/)?([a-z]\w*)\.)?(\S+?)(?:, meth
 
 // methodOfClusterOrLease matches a new method of highlander.Cluster or highlander.Lease. apidiff names only the
 // interface that declares it, which may be an embedded one that is internal or unexported.
-var methodOfClusterOrLease = regexp.MustCompile(`^(Cluster\.|Lease\.|Mover\.Move:|Inspector\.(Inspect|Forget):|\./internal/|[a-z]\w*\.)`)
+var methodOfClusterOrLease = regexp.MustCompile(`^(Cluster\.|Lease\.|\./internal/|[a-z]\w*\.)`)
 
 // isAccepted reports whether a line of apidiff about the package pkg is a listed removal, or a new method of an
 // interface that only this project implements. apidiff reports a removed type without its methods.
@@ -99,7 +99,6 @@ func TestOnlyListedRemovalsAreAccepted(t *testing.T) {
 		{"gossip", "- (*node).Send, method set of *Cluster: removed", true},
 		{"highlander", "- Cluster.Members: added", true},
 		{"highlander", "- Lease.sealed: added unexported method", true},
-		{"highlander", "- Mover.Move: added", true},
 		{"highlander", "- ./internal/hooks.Pinner.Pin: added", true},
 		{"highlander", "- singletonLease.SetCondition: added", true},
 
@@ -109,7 +108,6 @@ func TestOnlyListedRemovalsAreAccepted(t *testing.T) {
 		{"etcd", "- Option: changed from func() to int", false},
 		{"highlander", "- Cluster.Acquire: removed", false},
 		{"highlander", "- Service.Close: added", false},
-		{"highlander", "- Mover.MoveAll: added", false},
 		{"store", "- Cluster.Move: added", false},
 		{"etcd", "unexpected output", false},
 	} {
@@ -140,14 +138,16 @@ func (r *release) api(t *testing.T, pkg string) string {
 	})
 }
 
-// publicPackages returns the packages of a workspace that other modules can import.
+// privateFolders contain no API. Release 0.11 calls the module of its tests "integration".
+var privateFolders = []string{"internal", "tests", "integration"}
+
+// publicPackages returns the packages of a workspace that programs import.
 func publicPackages(t *testing.T, workspace string) []string {
 	t.Helper()
 	list, err := output(workspace, "go", "list", "-find", "-f", `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`, "work")
 	must(t, err)
 	packages := slices.DeleteFunc(strings.Fields(list), func(pkg string) bool {
-		isTestOnly := strings.HasSuffix(pkg, "/bench/failures") // it exports nothing, so it may be removed
-		return isTestOnly || slices.Contains(strings.Split(pkg, "/"), "internal")
+		return slices.ContainsFunc(strings.Split(pkg, "/"), func(dir string) bool { return slices.Contains(privateFolders, dir) })
 	})
 	if len(packages) == 0 {
 		t.Fatal("no public packages in", workspace)

@@ -21,7 +21,7 @@ var recordFlag = flag.String("record", "", "record the fixture of this `release`
 // TestRecordFixture runs the programs of a release on Redis and on a state folder, and writes what they have
 // stored to testdata/stored. All servers store the same records. After you have added a release to [published], run:
 //
-//	go test -tags ci ./tests/processes/compat -run RecordFixture -record 0.11
+//	go test -tags ci ./tests/processes/compat -run RecordFixture -record 0.12
 //
 // For a new kind of stored data, add a step to [recordingSteps], and a test that reads its result.
 func TestRecordFixture(t *testing.T) {
@@ -65,6 +65,7 @@ var recordingSteps = []struct {
 	{v04, recorder.pausedCrontab, syscall.SIGTERM},
 	{v05, recorder.stoppedJob, syscall.SIGTERM},
 	{v05, recorder.queuedTrigger, syscall.SIGTERM},
+	{v11, recorder.timedPauses, syscall.SIGTERM},
 }
 
 // recorder runs the steps on one cluster.
@@ -213,6 +214,18 @@ func (r recorder) queuedTrigger() *process {
 	node.awaitReports(r.t, "busy", 1)
 	r.requestOf(r.t, r.url, "trigger", "queue/waiting")
 	r.await("queue/waiting", func(j listedJob) bool { return j.Queued })
+	return node
+}
+
+// timedPauses pauses a crontab for an hour, and one of its jobs for two.
+func (r recorder) timedPauses() *process {
+	node := r.startLines("timed", []string{"# id: own\n" + leapDay + " echo own", "# id: other\n" + leapDay + " echo other"})
+	for _, pause := range [][]string{{"timed/own", "--for", "2h"}, {"timed", "--for", "1h"}} {
+		_, err := r.run(r.t, slices.Concat([]string{"cron", "pause", "--cluster", r.url}, pause)...)
+		must(r.t, err)
+	}
+	r.await("timed/other", func(j listedJob) bool { return j.PausedByCrontab })
+	r.await("timed/own", func(j listedJob) bool { return j.Paused })
 	return node
 }
 

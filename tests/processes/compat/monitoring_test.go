@@ -200,7 +200,7 @@ var client = &http.Client{Timeout: suite.Timeout, Transport: withToken{}}
 
 const pageToken = "0123456789abcdef"
 
-// withToken sends the page's token with each request. Release 0.10 ignores it.
+// withToken sends the page's token with each request.
 type withToken struct{}
 
 func (withToken) RoundTrip(r *http.Request) (*http.Response, error) {

@@ -15,15 +15,13 @@ import (
 	"highlander/internal/test/suite"
 )
 
-// Each remedy for a refusal must work in a rolling deploy from the last release, and in a roll-back.
-
 var idRemedy = regexp.MustCompile(`above line (\d+), write: (.*)`)
 
-// acceptedCrontab returns a crontab that the release runs with the given flags. For this checkout, that is a
+// acceptedCrontab returns a crontab that the release runs with the given flags. Since 0.11, that is a
 // copy of file with the id comments that its refusal asks for.
 func (r *release) acceptedCrontab(t *testing.T, file string, flags ...string) string {
 	t.Helper()
-	if r != current {
+	if !r.atLeast(v11) {
 		return file
 	}
 	_, refusal := r.run(t, append([]string{"cron", "next", "--file", file}, flags...)...)
@@ -46,16 +44,12 @@ func (r *release) acceptedCrontab(t *testing.T, file string, flags ...string) st
 	return commented
 }
 
-func TestOldNodeWithoutAURLIsInTheClusterOfThisMachine(t *testing.T) {
+func TestBothReleasesShareTheClusterOfThisMachine(t *testing.T) {
 	forEachDirection(t, func(t *testing.T, from, to *release) {
 		binaries := map[*release]string{from: from.binary(t), to: to.binary(t)} // a build may need the network
 		suite.IsolateNetwork(t)
 		start := func(r *release) *process {
-			args := []string{"-u", "HIGHLANDER_CLUSTER", binaries[r], "run", "--id", jobID}
-			if r != v10 {
-				args = append(args, "--cluster", "gossip://")
-			}
-			return r.startBinary(t, "env", append(args, "--", "sh", "-c", "echo works $((6*7)); exec sleep 1000")...)
+			return r.startBinary(t, binaries[r], "run", "--id", jobID, "--cluster", "gossip://", "--", "sh", "-c", "echo works $((6*7)); exec sleep 1000")
 		}
 
 		holder := start(from)

@@ -26,12 +26,13 @@ var (
 	v08 = &release{"0.8", "01ea03cbf06792592c7de07f7f621eb604fb441b"}
 	v09 = &release{"0.9", "b8d1f4abe753f105517c4a08d619bdecbb342813"}
 	v10 = &release{"0.10", "b10c9d40ebf0bf636bd1aca6a8241eb692b42a9b"}
+	v11 = &release{"0.11", "23c5222d4cf942ea3819917fa0ee8aa6aa3b37c9"}
 
 	current = &release{name: "current"}
 
 	// published are the releases whose stored data must open, the oldest first. Each has a fixture. Only the latest
 	// shares a cluster with this checkout. See docs/reference/compatibility.md.
-	published = []*release{v01, v02, v03, v04, v05, v06, v07, v08, v09, v10}
+	published = []*release{v01, v02, v03, v04, v05, v06, v07, v08, v09, v10, v11}
 	latest    = published[len(published)-1]
 
 	// commands are the subcommands whose flags must stay; "" is the command itself.

@@ -199,6 +199,19 @@ func TestStoredPauseOfACrontabCoversANewLine(t *testing.T) {
 	})
 }
 
+func TestStoredPausesEndOnTime(t *testing.T) {
+	forEachSnapshot(t, v11, func(t *testing.T, c storedCluster) {
+		node := c.upgrade(t)
+		serveLines(t, node, "timed", crontabLine("own", leapDay, "echo own"), crontabLine("other", leapDay, "echo other"))
+		for hour, want := range []struct{ own, other bool }{{true, true}, {true, false}, {false, false}} {
+			if own, other := jobStatus(t, node, "timed/own").Paused, jobStatus(t, node, "timed/other").Paused; own != want.own || other != want.other {
+				t.Errorf("after %d h, own is paused: %t, and other: %t; want %+v", hour, own, other, want)
+			}
+			time.Sleep(time.Hour)
+		}
+	})
+}
+
 func TestStoredTriggerInAQueueRunsOnce(t *testing.T) {
 	forEachSnapshot(t, v05, func(t *testing.T, c storedCluster) {
 		node := c.upgrade(t)
