@@ -18,3 +18,12 @@ func TestHugeValueIsUnreadableAndNotWrittenBack(t *testing.T) {
 		}
 	}
 }
+
+// PostgreSQL refuses a text with invalid UTF-8, which would block the id.
+func TestInvalidUTF8IsReadButNeverWritten(t *testing.T) {
+	r := Decode(Encoded{Key: idPrefix + "a", Revision: "1", Value: "{\"token\":1,\"meta\":\"<\xff>\",\"new\xff\":[\"\xff\"]}"})
+	value := r.Encode().Value
+	if r.unreadable != nil || !strings.Contains(value, "\"meta\":\"<\ufffd>\"") || !strings.HasSuffix(value, ",\"new\ufffd\":[\"\ufffd\"]}") {
+		t.Errorf("the record has the error %v, and is written as %q", r.unreadable, value)
+	}
+}
