@@ -197,7 +197,9 @@ func (h *holder) collectAttempts() {
 	if len(h.attempts) == 0 {
 		return
 	}
-	h.leaving = h.runCtx.Err() != nil
+	if h.runCtx.Err() != nil {
+		h.mode = stoppingRuns
+	}
 	if h.attempts = slices.DeleteFunc(h.attempts, h.collect); len(h.attempts) == 0 {
 		h.control.Unpin()
 		h.line.Unpin()

@@ -47,8 +47,6 @@ type holder struct {
 	attempts      []*attempt      // the calls of Job.Run that have not finished
 	daemons       daemons
 	attemptEnded  chan struct{}  // signaled whenever an attempt has sent a result
-	takesTicks    bool           // in the last call of step, this holder was allowed to start runs
-	suspended     bool           // see cronline.Spec.Suspended
 	attempted     bool           // an attempt has started during this lease
 	checkedAt     time.Time      // when the eligibility check last ran while the job was queued; otherwise zero
 	joined        *cronline.Join // the start time and history from the crontab that followLine applied last
@@ -162,7 +160,7 @@ func (h *holder) load(ctx context.Context) error {
 	// A job is retired when its id is forgotten: by an operator, or after its removal from a crontab or
 	// a supervisor. The comparison keeps a restart under the same lease from counting as a return.
 	wasRetired := h.control.WasForgotten() && h.Last.Before(h.lease.Since)
-	h.followLine(wallClock())
+	h.followLine(wallClock(), h.line.Spec())
 	h.repeatAcknowledgement()
 
 	// A retired job does not catch up on the ticks of its absence. If its crontab has said after which
@@ -236,10 +234,13 @@ var errAskedToMove = errors.New("asked to move")
 // holder's attemptReport, or empty. It handles the ticks and retries that are due, and saves the
 // state. If an attempt was prepared, step then starts it.
 func (h *holder) step(ctx context.Context, message string) error {
-	if h.takesTicks = ctx.Err() == nil && h.line.Enter(); h.takesTicks {
+	hasEntered := ctx.Err() == nil && h.line.Enter()
+	if hasEntered {
 		defer func() { h.line.Leave(len(h.openRuns())+len(h.attempts) == 0 && !h.changed) }()
 	}
-	h.followLine(wallClock())
+	spec := h.line.Spec()
+	h.mode = h.modeFor(ctx, hasEntered, spec.Suspended)
+	h.followLine(wallClock(), spec)
 	if r, ok := parseReport(message); ok {
 		h.applyReport(wallClock(), r)
 	}
@@ -249,7 +250,7 @@ func (h *holder) step(ctx context.Context, message string) error {
 
 	h.advanceNow(ctx)
 	if r, ok := parseRequest(message); ok {
-		h.answer(ctx, r)
+		h.answer(r)
 	}
 	for {
 		checkBegan := time.Now()
@@ -272,33 +273,11 @@ func (h *holder) step(ctx context.Context, message string) error {
 	}
 }
 
-// mayAdvance reports whether this holder may handle the ticks that are due. A holder that is
-// stopping leaves them to the next holder, unless they have to be recorded as skipped because its
-// own run is still in progress. So does a holder whose crontab has left this node because of a
-// failed check. A job also handles no ticks while its crontab forbids it, for example because the
-// job was removed from the file.
-func (h *holder) mayAdvance(ctx context.Context) bool {
-	return h.takesTicks || (ctx.Err() != nil || h.suspended) && h.skipsTicks()
-}
-
-// skipsTicks reports whether new ticks are skipped because this holder has a run in progress.
-func (h *holder) skipsTicks() bool { return h.isRunning() && !h.awaitsReport() && !h.plan.Overlap }
-
-// isHeldBack reports whether the job must postpone its due ticks and retries, because the node
-// fails the crontab's eligibility check. A job that would not start an attempt anyway is not held
-// back, so that it can still record the ticks skipped during its run, or drop an attempt that a
-// pause has canceled.
-func (h *holder) isHeldBack() bool {
-	isTriggered := h.awaitsRetry() && h.Run.Manual && h.Run.Attempts == 0 // such a run ignores a pause
-	return h.suspended && !h.skipsTicks() && (!h.Paused || isTriggered)
-}
-
-// isWaiting reports whether the job is waiting in its crontab's queue to start a run.
-func (h *holder) isWaiting() bool { return h.takesTicks && !h.suspended && h.queueClient.isWaiting() }
-
 func (h *holder) advanceNow(ctx context.Context) {
-	h.takesTicks = h.takesTicks && ctx.Err() == nil
-	if now := wallClock(); h.mayAdvance(ctx) && !h.isHeldBack() {
+	if ctx.Err() != nil { // it may have ended during a save
+		h.mode = max(h.mode, finishing)
+	}
+	if now := wallClock(); h.mayAdvance() {
 		h.reportClock(now)
 		h.advance(now)
 	}
@@ -307,8 +286,8 @@ func (h *holder) advanceNow(ctx context.Context) {
 // answer applies an operator's request, or ignores it if this holder cannot apply it now, for
 // example because it is stopping. Ignoring is safe, because the client repeats a request until some
 // holder has saved a reply.
-func (h *holder) answer(ctx context.Context, r request) {
-	if !h.mayAdvance(ctx) && (len(h.attempts) == 0 || r.action == actionTrigger) {
+func (h *holder) answer(r request) {
+	if !h.mayDecide() && (len(h.attempts) == 0 || r.action == actionTrigger) {
 		return
 	}
 	if r.action == actionStop && h.hasPreparedAttempt() {
@@ -367,7 +346,7 @@ func (h *holder) leaveAttemptToNextHolder(ctx context.Context) error {
 // It returns that message, or "".
 func (h *holder) wait(ctx context.Context) (message string) {
 	now, sleep := wallClock(), clockCheckInterval
-	if at := h.wakeAt(now); !at.IsZero() && h.mayAdvance(ctx) && !h.isHeldBack() {
+	if at := h.wakeAt(now); !at.IsZero() && h.mayAdvance() {
 		sleep = min(sleep, at.Sub(now))
 	}
 	if h.PausedUntil != 0 {

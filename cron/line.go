@@ -42,10 +42,9 @@ func (s standalone) Lifetime() context.Context                 { return s.lifeti
 // followLine brings the job up to date with its crontab: the job's settings, its origin in the
 // file, the [cronline.Join] that it gets when it has just been added, and the pause of the whole
 // crontab.
-func (h *holder) followLine(now time.Time) {
-	spec := h.line.Spec()
+func (h *holder) followLine(now time.Time, spec cronline.Spec[Job]) {
 	before := h.plan
-	h.plan, h.suspended, h.dateZone = h.planFor(spec), spec.Suspended, spec.DateZone
+	h.plan, h.dateZone = h.planFor(spec), spec.DateZone
 
 	if h.Origin != spec.Origin {
 		h.Origin = spec.Origin

@@ -28,7 +28,7 @@ func (m *stateMachine) runAtTakeOver(now time.Time) {
 
 // endsWithHolder reports whether the job's runs are being stopped because this holder is stopping,
 // and that is their normal end, as it is for @reboot.
-func (m *stateMachine) endsWithHolder() bool { return m.plan.kind.OpenEnded && m.leaving }
+func (m *stateMachine) endsWithHolder() bool { return m.plan.kind.OpenEnded && m.mode == stoppingRuns }
 
 // isReplacedAtTakeOver reports whether run is an @reboot run that was interrupted by a change of
 // holder. Such a run is not recorded as a result, because a change of holder is the normal end of a
