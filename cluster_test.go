@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"highlander"
+	"highlander/internal/hooks"
 	"highlander/internal/test/suite"
 )
 
@@ -27,5 +28,11 @@ func TestRequestOfAChildThatIsStoppedIsCanceled(t *testing.T) {
 			_ = answer.Body.Close()
 		}
 		mustMatch(t, err, context.Canceled, highlander.ErrShutdown, cause)
+	}
+}
+
+func TestDocumentedLimitsAreThoseOfTheClusters(t *testing.T) {
+	if highlander.MaxMessageLen != hooks.MaxMessageLen || highlander.MaxCheckpointLen != hooks.MaxCheckpointLen {
+		t.Errorf("the clusters allow messages of %d bytes, and checkpoints of %d", hooks.MaxMessageLen, hooks.MaxCheckpointLen)
 	}
 }

@@ -1,6 +1,9 @@
 // Package cron runs scheduled jobs on one node of a cluster. Every replica serves the same job:
 //
-//	cron.Wrap(cluster, cron.Job{ID: "report", Schedule: "30 2 * * *", Zone: berlin, Run: report}).Serve(ctx)
+//	report := cron.Wrap(cluster, cron.Job{ID: "report", Schedule: "30 2 * * *", Zone: berlin, Run: writeReport})
+//	if err := highlander.Supervise(highlander.OneForOne, report).Serve(ctx); err != nil {
+//		log.Fatal(err)
+//	}
 //
 // A tick is a planned time of a job, and a run is the work for one tick. Each call of [Job.Run] is
 // an attempt; a run has several attempts only with [Job.Retries] or [Job.Rerun]. The node that has

@@ -7,7 +7,8 @@ import (
 	"unicode/utf8"
 )
 
-// The largest sizes of a message and a checkpoint, in bytes.
+// The largest sizes of a message and a checkpoint, in bytes. Package highlander repeats the numbers, so that its
+// documentation shows them.
 const (
 	MaxMessageLen    = 128
 	MaxCheckpointLen = 2048
