@@ -20,15 +20,21 @@ import (
 type Crontab struct {
 	Entries []Entry
 
-	// Warnings describe lines that are valid, but may not do what their author expects. Each
-	// warning is one line of text that begins with "line N: ".
-	Warnings []string
+	// Warnings describe lines that are valid, but may not do what their author expects.
+	Warnings []Problem
 
-	// Errors has one error for each bad line, and each begins with "line N: ". Entries then has the
-	// valid lines, so that the caller can check them further. Do not run those lines, because their
-	// ids may differ from the ids in the corrected file.
-	Errors []error
+	// Errors has one problem for each bad line. Entries then has the valid lines, so that the caller can check them
+	// further. Do not run those lines, because their ids may differ from the ids in the corrected file.
+	Errors []Problem
 }
+
+// Problem is an error or a warning about one line.
+type Problem struct {
+	Line int    // counted from 1
+	Text string // has no line break
+}
+
+func (p Problem) Error() string { return fmt.Sprintf("line %d: %s", p.Line, p.Text) }
 
 // File is a file for [Parse].
 type File struct {
@@ -104,7 +110,7 @@ func Parse(opts Options, files ...File) []Crontab {
 	for i, p := range parsers {
 		p.Entries = slices.DeleteFunc(p.Entries, func(e Entry) bool { return p.errors[e.Line] != nil })
 		for _, line := range slices.Sorted(maps.Keys(p.errors)) {
-			p.Errors = append(p.Errors, fmt.Errorf("line %d: %w", line, p.errors[line]))
+			p.Errors = append(p.Errors, Problem{line, p.errors[line].Error()})
 		}
 		tabs[i] = p.Crontab
 	}
@@ -174,7 +180,7 @@ func (p *parser) fail(line int, err error) {
 }
 
 func (p *parser) warn(line int, text string) {
-	p.Warnings = append(p.Warnings, fmt.Sprintf("line %d: %s", line, text))
+	p.Warnings = append(p.Warnings, Problem{line, text})
 }
 
 var (

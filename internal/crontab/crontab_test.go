@@ -60,7 +60,7 @@ func TestCrontabAsEditorsSaveIt(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("%s:\n%s", name, strings.Join(got, "\n"))
 		}
-		if w := tab.Warnings; len(w) != 2 || !strings.HasPrefix(w[0], "line 3: MAILTO") || !strings.HasPrefix(w[1], "line 11: as in cron, the command ends at the first %") {
+		if w := tab.Warnings; len(w) != 2 || !strings.HasPrefix(w[0].Error(), "line 3: MAILTO") || !strings.HasPrefix(w[1].Error(), "line 11: as in cron, the command ends at the first %") {
 			t.Errorf("%s: warnings %q", name, w)
 		}
 	}
@@ -219,7 +219,10 @@ func TestCrontabWarnings(t *testing.T) {
 		"# id: warm\n# @reboot ./warm\n@daily ./a":    `line 3: this job has the id "warm" from above line 2`,
 		"# id: a\n# @reboot ./a\n# id: b\n@daily ./b": "",
 	} {
-		got := strings.Join(mustParse(t, text).Warnings, "\n")
+		got := ""
+		if err := join(mustParse(t, text).Warnings); err != nil {
+			got = err.Error()
+		}
 		if !strings.HasPrefix(got, want) || want == "" && got != "" {
 			t.Errorf("%q: warnings %q, want %q", text, got, want)
 		}
@@ -305,7 +308,14 @@ func TestCopiesOfVariablesAreLimited(t *testing.T) {
 // parseFile parses a crontab that has one file.
 func parseFile(data []byte, opts Options) (Crontab, error) {
 	tab := Parse(opts, File{Data: data})[0]
-	return tab, errors.Join(tab.Errors...)
+	return tab, join(tab.Errors)
+}
+
+func join(problems []Problem) (err error) {
+	for _, problem := range problems {
+		err = errors.Join(err, problem)
+	}
+	return err
 }
 
 func TestFilesShareOnlyTheirIDs(t *testing.T) {
@@ -317,7 +327,7 @@ func TestFilesShareOnlyTheirIDs(t *testing.T) {
 	if !reflect.DeepEqual(tabs[1].Entries, alone.Entries[:1]) {
 		t.Errorf("after another file, the entries are %+v, want %+v", tabs[1].Entries, alone.Entries[:1])
 	}
-	if err := errors.Join(tabs[1].Errors...); err == nil || !strings.HasPrefix(err.Error(), `line 3: id "sync": the job in line 4 of a has it`) {
+	if err := join(tabs[1].Errors); err == nil || !strings.HasPrefix(err.Error(), `line 3: id "sync": the job in line 4 of a has it`) {
 		t.Errorf("the error is %v", err)
 	}
 

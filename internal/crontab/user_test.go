@@ -1,7 +1,6 @@
 package crontab
 
 import (
-	"errors"
 	"strings"
 	"testing"
 
@@ -16,7 +15,7 @@ func dailyJobs(commands string) []byte {
 // usersOf returns the users of the jobs, or "refused" if the error names the flag that decides.
 func usersOf(opts Options, path, commands string) string {
 	tab := Parse(opts, File{Path: path, Data: dailyJobs(commands)})[0]
-	err := errors.Join(tab.Errors...)
+	err := join(tab.Errors)
 	switch {
 	case err != nil && strings.Contains(err.Error(), "--system or --system=false"):
 		return "refused"
