@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
+	"highlander/cmd/highlander/internal/shell"
 	"highlander/cmd/highlander/internal/workdir"
 	"highlander/internal/base/safeerr"
 	"highlander/internal/crontab"
@@ -29,9 +29,6 @@ func checkWorkDir(entry crontab.Entry) error {
 }
 
 var (
-	// shellToken matches a word, or operators such as && and >>.
-	shellToken = regexp.MustCompile(`(?:'[^']*'|"[^"]*"|\\.|[^\s;&|()<>'"])+|[;&|()]+|[<>]+`)
-
 	// fileTools have no subcommands. After another program, a plain word need not be a path, as in "restic backup".
 	fileTools = strings.Fields("cat cd cp find gzip mkdir mv rm rsync tar touch")
 
@@ -44,42 +41,46 @@ var (
 
 // pathInHome returns the first relative path of a shell command that leads to one file from the home, and to
 // another or none from the working directory. It returns "" if there is no such path up to the first cd.
-func pathInHome(command, home string) string {
-	program, previous, isElsewhere := "", ";", false
-	for _, word := range shellToken.FindAllString(command, -1) {
-		if word[0] == '#' {
+func pathInHome(line, home string) string {
+	for _, command := range shell.Commands(line) {
+		program, previous := "", ""
+		for i, word := range command.Args {
+			if i == 0 {
+				program = filepath.Base(word.Text)
+			}
+			isPattern := slices.Contains(patternAfter, previous) || word.Text == "." && slices.Contains(textTools, program)
+			if !isPattern && (i > 0 || strings.Contains(word.Text, "/")) {
+				isPath := strings.ContainsAny(word.Text, "/.*") || slices.Contains(fileTools, program)
+				if path := differingPath(patternOf(word), home, isPath); path != "" {
+					return path
+				}
+			}
+			if previous = word.Text; slices.Contains(elsewhereAfter, filepath.Base(previous)) {
+				break
+			}
+		}
+		if program == "cd" {
 			break
 		}
-		isProgram := strings.ContainsAny(previous[:1], ";&|(")
-		if isProgram {
-			program, isElsewhere = filepath.Base(word), false
-		}
-		isRedirected := strings.ContainsAny(previous[:1], "<>")
-		isPattern := slices.Contains(patternAfter, previous) || strings.Trim(word, `"'`) == "." && slices.Contains(textTools, program)
-		isArgument := !isProgram && !isElsewhere && !isPattern
-		if isArgument || isRedirected || isProgram && strings.Contains(word, "/") {
-			isPath := strings.ContainsAny(word, "/.*") || slices.Contains(fileTools, program) || isRedirected
-			if path := differingPath(patternOf(word), home, isPath); path != "" {
+		for _, file := range command.Files {
+			if path := differingPath(patternOf(file), home, true); path != "" {
 				return path
 			}
 		}
-		if previous == "cd" {
-			break
-		}
-		previous, isElsewhere = word, isElsewhere || slices.Contains(elsewhereAfter, filepath.Base(word))
 	}
 	return ""
 }
 
-// patternOf returns the glob pattern of the files that a word uses: its directory, if the rest varies.
-func patternOf(word string) string {
-	if i := strings.IndexAny(word, "*?$`"); i >= 0 && strings.Contains(word[:i], "/") {
-		word = word[:strings.LastIndex(word[:i], "/")+1]
+// patternOf returns the glob pattern of the files that a word uses: its directory, if the rest varies. It returns ""
+// for a pattern in quotes, which only the program reads.
+func patternOf(word shell.Word) string {
+	switch i := strings.IndexAny(word.Text, "*?$`"); {
+	case i >= 0 && strings.Contains(word.Text[:i], "/"):
+		return word.Text[:strings.LastIndex(word.Text[:i], "/")+1]
+	case i >= 0 && word.IsLiteral:
+		return ""
 	}
-	if strings.Contains(word, "*") { // with its quotes, the pattern of "find -name" matches nothing
-		return word
-	}
-	return strings.Trim(word, `"'`)
+	return word.Text
 }
 
 // differingPath returns a relative path that matches pattern in the home, and is not the same file in the

@@ -46,6 +46,7 @@ func TestRelativePathInTheHomeIsRefused(t *testing.T) {
 		"find /srv -name tmp":                 "",
 		"ssh db rm -r tmp":                    "",
 		"docker exec web bin/mine":            "",
+		"rm -r tmp; echo 'unclosed":           "",
 		"rm *file":                            "",
 		"./report":                            "",
 		"bin/rails runner Report":             "",

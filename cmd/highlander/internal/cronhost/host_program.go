@@ -3,35 +3,36 @@ package cronhost
 import (
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
+	"highlander/cmd/highlander/internal/shell"
 	"highlander/cmd/highlander/internal/workdir"
 )
 
-var (
-	// firstProgram skips a change of directory and simple variables. It does not match a word that
-	// the shell would expand.
-	firstProgram = regexp.MustCompile(`^(?:cd\s+[^\s;&]+\s*(?:&&|;)\s*)?((?:\w+=[^\s"'$\\(;&|\x60]*\s+)*)([\w/][\w/.+-]*)(?:$|[\s;&|<>])`)
+var builtins = strings.Fields(`. : alias builtin cd command echo eval exec exit false hash kill printf pwd read set shopt source test
+	trap true type ulimit umask unset wait`)
 
-	builtins = strings.Fields(`alias builtin case cd command declare echo eval exec exit export false for function
-		if kill let printf pwd read set shopt source test time trap true type ulimit umask unset until wait while`)
-)
-
-// MissingProgram returns the first program of a shell command, and whether it is certainly missing
-// or not executable. path is the command's PATH.
+// MissingProgram returns the first program of a shell command, after any change of directory, and whether it is
+// certainly missing or not executable. path is the command's PATH.
 func MissingProgram(command, path string) (program string, missing bool) {
-	m := firstProgram.FindStringSubmatch(command)
-	if m == nil || strings.Contains(m[1], "PATH=") {
+	commands := shell.Commands(command)
+	if len(commands) > 1 && len(commands[0].Args) == 2 && commands[0].Args[0].Text == "cd" {
+		commands = commands[1:]
+	}
+	if len(commands) == 0 || len(commands[0].Args) == 0 {
+		return "", false
+	}
+	first := commands[0]
+	if !first.Args[0].IsLiteral || slices.Contains(first.Variables, "PATH") {
 		return "", false
 	}
 
-	program = m[2]
+	program = first.Args[0].Text
 	switch {
 	case strings.HasPrefix(program, "/"):
 		return program, !isExecutable(program)
-	case strings.Contains(program, "/"), slices.Contains(builtins, program), strings.Trim(program, "0123456789") == "", path == "":
+	case strings.Contains(program, "/"), slices.Contains(builtins, program), path == "":
 		return program, false
 	}
 	return program, !slices.ContainsFunc(filepath.SplitList(path), func(dir string) bool { return isExecutable(filepath.Join(dir, program)) })

@@ -146,6 +146,9 @@ func TestMissingProgram(t *testing.T) {
 		"test -x a && bundle":            false,
 		"$HOME/report":                   false,
 		"/srv/*/report":                  false,
+		"export PATH=/opt; bundle":       false,
+		"[ -x a ] && bundle":             false,
+		"bundle 'unclosed":               false,
 		"2>&1 php":                       false,
 	} {
 		if program, missing := MissingProgram(command, bin); missing != want {

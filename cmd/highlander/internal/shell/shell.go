@@ -1,0 +1,94 @@
+// Package shell finds the commands in a line of shell text, for the checks that look at what a job will run. It
+// executes and expands nothing.
+package shell
+
+import (
+	"regexp"
+	"strings"
+
+	"mvdan.cc/sh/v3/syntax"
+)
+
+// Command is a simple command, or a construct such as "if" or "export", which has no Args.
+type Command struct {
+	Variables []string // the names that are assigned in front of the program
+	Args      []Word   // the program and its arguments
+	Files     []Word   // the targets of its redirections
+}
+
+// Word is a word of a command.
+type Word struct {
+	Text      string // without quotes and backslashes; an expansion such as $HOME is left as it is written
+	IsLiteral bool   // the shell passes Text on unchanged: the word has no expansion, wildcard or tilde
+}
+
+// Commands returns the commands of a line in their order, apart from those inside a word, as in $(date). It returns
+// nil if it cannot parse the line: the job's shell may have another syntax, so only that shell can judge it.
+func Commands(line string) (commands []Command) {
+	file, err := syntax.NewParser().Parse(strings.NewReader(line), "")
+	if err != nil {
+		return nil
+	}
+	syntax.Walk(file, func(node syntax.Node) bool {
+		if statement, ok := node.(*syntax.Stmt); ok {
+			if _, isList := statement.Cmd.(*syntax.BinaryCmd); !isList {
+				commands = append(commands, commandOf(line, statement))
+			}
+		}
+		_, isWord := node.(*syntax.Word)
+		return !isWord
+	})
+	return commands
+}
+
+// Texts returns the texts of the program and its arguments.
+func (c Command) Texts() (texts []string) {
+	for _, arg := range c.Args {
+		texts = append(texts, arg.Text)
+	}
+	return texts
+}
+
+func commandOf(line string, statement *syntax.Stmt) (c Command) {
+	for _, redirection := range statement.Redirs {
+		c.Files = append(c.Files, wordOf(line, redirection.Word.Parts, false))
+	}
+	if call, ok := statement.Cmd.(*syntax.CallExpr); ok {
+		for _, assignment := range call.Assigns {
+			c.Variables = append(c.Variables, assignment.Name.Value)
+		}
+		for _, arg := range call.Args {
+			c.Args = append(c.Args, wordOf(line, arg.Parts, false))
+		}
+	}
+	return c
+}
+
+var (
+	escape       = regexp.MustCompile(`\\(.)`)
+	quotedEscape = regexp.MustCompile("\\\\([$`\"\\\\])")
+)
+
+// wordOf joins the parts of a word, or of a string in double quotes.
+func wordOf(line string, parts []syntax.WordPart, isQuoted bool) Word {
+	var text strings.Builder
+	isLiteral := true
+	for _, part := range parts {
+		piece := Word{Text: line[part.Pos().Offset():part.End().Offset()]}
+		switch part := part.(type) {
+		case *syntax.SglQuoted:
+			piece = Word{part.Value, !part.Dollar}
+		case *syntax.DblQuoted:
+			piece = wordOf(line, part.Parts, true)
+		case *syntax.Lit:
+			if isQuoted {
+				piece = Word{quotedEscape.ReplaceAllString(part.Value, "$1"), true}
+			} else {
+				piece = Word{escape.ReplaceAllString(part.Value, "$1"), !strings.ContainsAny(part.Value, "*?[{~")}
+			}
+		}
+		text.WriteString(piece.Text)
+		isLiteral = isLiteral && piece.IsLiteral
+	}
+	return Word{text.String(), isLiteral}
+}
