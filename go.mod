@@ -5,7 +5,6 @@ go 1.27
 require (
 	github.com/hashicorp/memberlist v0.7.0 // older ones panic or exhaust memory on malformed messages
 	go.uber.org/goleak v1.3.0 // for package highlandertest; three years old
-	golang.org/x/net v0.57.0 // as memberlist requires
 	golang.org/x/sys v0.47.0 // as memberlist requires
 	golang.org/x/text v0.40.0 // as golang.org/x/net requires
 	pgregory.net/rapid v1.0.0 // only for tests, so the first stable release
@@ -22,4 +21,5 @@ require (
 	github.com/hashicorp/golang-lru v1.0.2 // indirect
 	github.com/miekg/dns v1.1.73 // indirect
 	github.com/sean-/seed v0.0.0-20170313163322-e2103e2c3529 // indirect
+	golang.org/x/net v0.57.0 // indirect; as memberlist requires
 )

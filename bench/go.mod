@@ -10,7 +10,7 @@ require (
 	github.com/nats-io/nats-server/v2 v2.15.4
 	github.com/redis/go-redis/v9 v9.24.1
 	go.etcd.io/etcd/client/v3 v3.7.5
-	go.uber.org/zap v1.27.1
+	go.uber.org/zap v1.28.0
 	golang.org/x/sys v0.51.0
 	highlander v0.0.0
 	highlander/etcd v0.0.0

@@ -3,8 +3,8 @@ module highlander/cmd/highlander
 go 1.27.0
 
 require (
-	github.com/chromedp/cdproto v0.162.8
-	github.com/chromedp/chromedp v0.25.0
+	github.com/chromedp/cdproto v0.162.11
+	github.com/chromedp/chromedp v0.25.3
 	github.com/coreos/go-systemd/v22 v22.8.0
 	github.com/prometheus/client_golang v1.25.0
 	github.com/redis/go-redis/v9 v9.24.1
@@ -22,6 +22,7 @@ require (
 	highlander/redis v0.0.0-00010101000000-000000000000
 	k8s.io/apimachinery v0.38.0
 	k8s.io/client-go v0.38.0
+	mvdan.cc/sh/v3 v3.15.0
 )
 
 require (
