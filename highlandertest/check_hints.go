@@ -13,13 +13,9 @@ import (
 func showHints(s *script) {
 	a, b, c := s.nodes[0], s.nodes[1], s.nodes[2]
 	want := map[string]string{}
-	parts := map[string]func(hooks.Hint){}
-	for _, node := range s.nodes {
-		parts[node.Node()] = hooks.NodeOf(node).NewHintPart()
-	}
-	set := func(node highlander.Cluster, hint hooks.Hint) {
-		parts[node.Node()](hint)
-		want[node.Node()] = string(hint)
+	set := func(node highlander.Cluster, text string) {
+		hooks.NodeOf(node).Publish(text)
+		want[node.Node()] = text
 	}
 
 	set(a, "first")

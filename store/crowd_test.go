@@ -39,7 +39,7 @@ func TestRestingNodesReconnectLastUnlessTheyAreAsked(t *testing.T) {
 			if _, err := node.Holders(b.Context()); err != nil {
 				b.Fatal(err)
 			}
-			hooks.NodeOf(node).NewHintPart()("idle")
+			hooks.NodeOf(node).Publish("idle")
 			standbys[node] = s
 		}
 		time.Sleep(5 * time.Second)

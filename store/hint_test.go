@@ -16,7 +16,7 @@ func TestHintShowsThoughItsNodeHasNeverAskedForALease(t *testing.T) {
 		suite.Must(t, err)
 		defer func() { suite.Must(t, node.Close()) }()
 
-		hooks.NodeOf(node).NewHintPart()("aside")
+		hooks.NodeOf(node).Publish("aside")
 		_, err = node.Inspect(t.Context()) // the first call that uses the store
 		suite.Must(t, err)
 		synctest.Wait()

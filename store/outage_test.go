@@ -106,7 +106,7 @@ func TestOnlyAFailedWatchEndsASteadyConnection(t *testing.T) {
 	for _, err := range []error{nil, errors.New("connection reset")} {
 		inBubble(t, func(b *bubble) {
 			s := &switchingStore{Store: b.server.Open(), watchErr: err}
-			hooks.NodeOf(b.nodeWith("a", s)).NewHintPart()("idle")
+			hooks.NodeOf(b.nodeWith("a", s)).Publish("idle")
 			time.Sleep(time.Minute)
 			if got := s.isSteady.Load(); got != (err == nil) {
 				b.Errorf("each watch returns %v; steady: %t", err, got)

@@ -25,7 +25,7 @@ type Job struct {
 	DateZone *time.Location
 
 	// Definition is everything that the file says about the job, for comparing the copies of the
-	// crontab on different nodes. Only a hash is published: see [Copy.Digest].
+	// crontab on different nodes. Only a hash is published: see hooks.CrontabCopy.Digest.
 	Definition string
 
 	index int // the job's position in the argument of [Set.Update]

@@ -48,7 +48,7 @@ type Config struct {
 type Set struct {
 	Config
 	cluster   highlander.Cluster
-	setHint   func(hooks.Hint)      // publishes this node's [Copy]
+	setHint   func(hooks.Hint)      // publishes this node's [hooks.CrontabCopy]
 	singleton *highlander.Singleton // holds the crontab's name lease; nil if the crontab has no name
 	queue     *queue
 
@@ -65,7 +65,7 @@ type Set struct {
 	mu      sync.Mutex
 	jobs    []Job // the jobs of the last Update, with ids from JobID; replaced as a whole, never modified
 
-	stale     bool          // guarded by mu; see Copy.Stale
+	stale     bool          // guarded by mu; see hooks.CrontabCopy.Stale
 	reloadErr error         // guarded by mu
 	reloaded  chan struct{} // signaled when reloadErr was set
 
@@ -132,7 +132,7 @@ func (s *Set) SetReloadError(err error) {
 	notify(s.reloaded)
 }
 
-// SetStale sets [Copy.Stale] of this node's copy.
+// SetStale sets [hooks.CrontabCopy.Stale] of this node's copy.
 func (s *Set) SetStale(stale bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/ops/problems"
+	"highlander/internal/hooks"
 )
 
 // lastAttempts is how many times an exiting process tries to send the --notify messages that are due.
@@ -42,13 +42,9 @@ func (w *Watcher) notifyNext(ctx context.Context) {
 
 // setHint publishes whether --notify keeps failing on this node, so that "highlander status" can warn of it.
 func (w *Watcher) setHint(keepsFailing bool) {
-	if keepsFailing == w.isHinted {
-		return
-	}
-	if w.isHinted = keepsFailing; keepsFailing {
-		w.hint(problems.NotifyFailsHint)
-	} else {
-		w.hint("")
+	if keepsFailing != w.isHinted {
+		w.isHinted = keepsFailing
+		w.hint(hooks.Hint{NotifyFails: keepsFailing})
 	}
 }
 

@@ -247,7 +247,7 @@ func TestStatusWarnsWhileNotifyKeepsFailing(t *testing.T) {
 		runOnce(t, cluster.Node("a"), errors.New("exit 5"), nil)
 
 		c, start := cluster.Node("b"), time.Now()
-		hooks.NodeOf(c).NewHintPart()(jobset.Copy{Bad: true}.Hint())
+		hooks.NodeOf(c).NewHintPart()(hooks.Hint{Crontab: &hooks.CrontabCopy{Bad: true}})
 		w := NewWatcher(c, Program{IDs: []string{"migrate"}, NoRestart: true}, Receivers{
 			Send: func(Message) {},
 			Notify: func(Message) error {

@@ -51,16 +51,17 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 		}
 	}
 
-	a := Assessment{IDs: slices.Clone(report.IDs), byID: map[string]Problem{}, pause: report.Pause, cutOff: cutOffHosts(report)}
-	cluster := clusterStateOf(report)
-	a.copies = copiesIn(report)
-	revisions := revisionStatesIn(report)
-	work := workNodesIn(report.Members)
-	checks := failedChecksIn(report.Members)
+	members := membersOf(report.Members)
+	a := Assessment{IDs: slices.Clone(report.IDs), byID: map[string]Problem{}, pause: report.Pause, cutOff: cutOffHosts(members, report.Missing)}
+	cluster := clusterStateOf(report, members)
+	a.copies = copiesIn(members)
+	revisions := revisionStatesIn(members)
+	work := workNodesIn(members)
+	checks := failedChecksIn(members)
 	// The runs that queued jobs wait for are listed only on demand, because that decodes the checkpoints of all
 	// jobs again.
 	blockers := sync.OnceValue(func() blockingRuns { return blockingRunsIn(report.IDs) })
-	all := slices.Concat(cluster.problems(), problemsOfMembers(report.Members), a.copies.problemsOfUnnamed())
+	all := slices.Concat(cluster.problems(), problemsOfMembers(members), a.copies.problemsOfUnnamed())
 	for i := range a.IDs {
 		id := &a.IDs[i]
 		var leftBehind Problem
@@ -75,7 +76,7 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 			leftBehind = runLeftBehind(*id, name, now)
 		}
 
-		own := moreUrgent(moreUrgent(problemOf(*id, now), leftBehind), interruptionProblem(*id, report.Members, now))
+		own := moreUrgent(moreUrgent(problemOf(*id, now), leftBehind), interruptionProblem(*id, members, now))
 		own = moreUrgent(checks.holderProblem(*id), own)
 		isHeldBack := own.Kind == Overdue || own.Kind == LongQueued
 		if isHeldBack && checks.failsOnHolder(crontabs[cronline.OriginOf(id.Checkpoint).Crontab]) {

@@ -8,7 +8,6 @@ import (
 
 	"highlander"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/hooks"
 )
 
 // clusterState is the part of a cluster report that concerns the whole cluster: whether new work is paused, and
@@ -20,27 +19,27 @@ type clusterState struct {
 	isLone   bool // the cluster cannot have a second node
 }
 
-func clusterStateOf(report highlander.Report) clusterState {
+func clusterStateOf(report highlander.Report, members []member) clusterState {
 	isHeard := func(m highlander.Member) bool { return m.SilentSince.IsZero() }
 	return clusterState{
 		pause:    report.Pause,
 		silent:   slices.DeleteFunc(slices.Concat(report.Members, report.Missing), isHeard),
 		anyHeard: slices.ContainsFunc(report.Members, isHeard),
-		isLone:   len(report.Members) == 1 && strings.HasPrefix(report.Members[0].Hint, hooks.LoneHint),
+		isLone:   len(members) == 1 && members[0].hint.IsLone,
 	}
 }
 
 // cutOffHosts returns the hosts on the side of a netsplit from which the cluster report comes, if that side
 // lacks a quorum and has lost contact with other nodes. Otherwise it returns "".
-func cutOffHosts(report highlander.Report) string {
-	if len(report.Members) == 0 || len(report.Missing) == 0 {
+func cutOffHosts(members []member, missing []highlander.Member) string {
+	if len(members) == 0 || len(missing) == 0 {
 		return ""
 	}
-	if count, hasQuorum := hooks.HostCountIn(report.Members[0].Hint); !hasQuorum || count.Heard >= count.Quorum {
+	if count := members[0].hint.Hosts; count.Heard >= count.Quorum {
 		return ""
 	}
 	var nodes []string
-	for _, m := range report.Members {
+	for _, m := range members {
 		nodes = append(nodes, m.Node)
 	}
 	return listHosts(nodes)

@@ -5,24 +5,24 @@ import (
 	"testing"
 
 	"highlander"
-	"highlander/internal/crontab/jobset"
+	"highlander/internal/hooks"
 )
 
 func TestCopiesOfACrontab(t *testing.T) {
 	type members = []highlander.Member
-	on := func(node string, c jobset.Copy) highlander.Member {
-		return highlander.Member{Node: node, Hint: string(c.Hint())}
+	on := func(node string, c hooks.CrontabCopy) highlander.Member {
+		return highlander.Member{Node: node, Hint: hooks.Hint{Crontab: &c}.String()}
 	}
-	bad := func(c jobset.Copy) jobset.Copy {
+	bad := func(c hooks.CrontabCopy) hooks.CrontabCopy {
 		c.Bad = true
 		return c
 	}
-	stale := func(c jobset.Copy) jobset.Copy {
+	stale := func(c hooks.CrontabCopy) hooks.CrontabCopy {
 		c.Stale = true
 		return c
 	}
-	old, edited := jobset.Copy{Name: "shop", Jobs: 2, Digest: "aa"}, jobset.Copy{Name: "shop", Jobs: 1, Digest: "bb"}
-	empty, unnamed := jobset.Copy{Name: "shop", Digest: "00"}, jobset.Copy{Jobs: 1, Digest: "cc"}
+	old, edited := hooks.CrontabCopy{Name: "shop", Jobs: 2, Digest: "aa"}, hooks.CrontabCopy{Name: "shop", Jobs: 1, Digest: "bb"}
+	empty, unnamed := hooks.CrontabCopy{Name: "shop", Digest: "00"}, hooks.CrontabCopy{Jobs: 1, Digest: "cc"}
 	silent := on("c#1", bad(edited))
 	silent.SilentSince = night
 
@@ -32,7 +32,7 @@ func TestCopiesOfACrontab(t *testing.T) {
 		want    []string
 	}{
 		"alike":           {members: members{on("a#1", old), on("b#1", old)}},
-		"another crontab": {members: members{on("a#1", jobset.Copy{Name: "mail", Jobs: 1}), on("b#1", old), on("c#1", unnamed)}},
+		"another crontab": {members: members{on("a#1", hooks.CrontabCopy{Name: "mail", Jobs: 1}), on("b#1", old), on("c#1", unnamed)}},
 		"without a hint":  {members: members{{Node: "a#1"}, on("b#1", old)}},
 		"unknown hint":    {members: members{{Node: "a#1", Hint: "jobs=0&%"}, on("b#1", old)}},
 		"silent node":     {members: members{on("b#1", old), silent}},
@@ -66,7 +66,7 @@ func TestCopiesOfACrontab(t *testing.T) {
 		"emptied on a standby": {members: members{on("a#1", empty), on("b#1", old)}, want: []string{
 			"shop: copies differ, active copy aa (2 jobs) on b; copy 00 (0 jobs) on a",
 		}},
-		"without a name": {members: members{on("a#1", bad(unnamed)), on("c#1", bad(unnamed)), on("d#1", jobset.Copy{})}, want: []string{
+		"without a name": {members: members{on("a#1", bad(unnamed)), on("c#1", bad(unnamed)), on("d#1", hooks.CrontabCopy{})}, want: []string{
 			"a, c: bad crontab, " + badFileDetail,
 			"d: empty crontab, no job runs there",
 		}},

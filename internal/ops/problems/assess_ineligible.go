@@ -7,7 +7,6 @@ import (
 	"highlander"
 	"highlander/internal/crontab/cronline"
 	"highlander/internal/crontab/jobset"
-	"highlander/internal/hooks"
 )
 
 // failedChecks has, by id, the responding nodes whose eligibility check fails.
@@ -20,13 +19,13 @@ type failingNodes struct {
 	errsMatch bool   // all nodes have that error
 }
 
-func failedChecksIn(members []highlander.Member) failedChecks {
+func failedChecksIn(members []member) failedChecks {
 	checks := failedChecks{}
 	for _, m := range members {
 		if !m.SilentSince.IsZero() {
 			continue
 		}
-		for _, check := range hooks.FailedChecksIn(m.Hint) {
+		for _, check := range m.hint.FailedChecks {
 			failing, found := checks[check.ID]
 			if !found {
 				failing = failingNodes{err: check.Error, errsMatch: true}
@@ -51,7 +50,7 @@ func (f failingNodes) String() string {
 // WhyIneligible says on which responding members the eligibility check of an id fails, and with what error. It
 // returns "" if there is no such member.
 func WhyIneligible(members []highlander.Member, id string) string {
-	if checks := failedChecksIn(members); checks.has(id) {
+	if checks := failedChecksIn(membersOf(members)); checks.has(id) {
 		return checks[id].String()
 	}
 	return ""

@@ -42,7 +42,7 @@ const (
 // value. The problem is only a warning if the id has moved away from the host that kept losing it, because the
 // work is being done again. For a job or a crontab it is always a warning: the interruptions may have fallen
 // between runs, and an interrupted run is reported as a separate error.
-func interruptionProblem(id highlander.IDStatus, members []highlander.Member, now time.Time) Problem {
+func interruptionProblem(id highlander.IDStatus, members []member, now time.Time) Problem {
 	series := interruptions(id, now)
 	if id.State != highlander.IDRunning || len(series) < 2 {
 		return Problem{}
@@ -97,19 +97,19 @@ func interruptions(id highlander.IDStatus, now time.Time) (series []highlander.L
 
 // wasConnectedAt reports whether a node has been a member since before t. If so, there has been no server
 // outage since t that was long enough to move an id, because all nodes rejoin after such an outage.
-func wasConnectedAt(node string, members []highlander.Member, t time.Time) bool {
-	return slices.ContainsFunc(members, func(m highlander.Member) bool { return m.Node == node && m.Since.Before(t) })
+func wasConnectedAt(node string, members []member, t time.Time) bool {
+	return slices.ContainsFunc(members, func(m member) bool { return m.Node == node && m.Since.Before(t) })
 }
 
 // wasServerAway reports whether a lease was lost because of a server outage. The evidence is that a node on
 // another host has published a series of outages around the time of the loss. If the node that lost the lease
 // holds the id again, it must have published such a series too. If it does not hold the id, its hint is not
 // required: the node may be gone, or may be a resting standby that has not published its reconnection yet.
-func wasServerAway(loss highlander.LeaseEnd, holder highlander.Holder, members []highlander.Member) bool {
+func wasServerAway(loss highlander.LeaseEnd, holder highlander.Holder, members []member) bool {
 	isShared := false
 	for _, m := range members {
-		first, last := hooks.ServerReturnsIn(m.Hint)
-		wasAway := last.After(loss.Time.Add(-leaseEndDelay)) && first.Before(holder.Since.Add(ReconnectTime))
+		returns := m.hint.ServerReturns
+		wasAway := returns.Last.After(loss.Time.Add(-leaseEndDelay)) && returns.First.Before(holder.Since.Add(ReconnectTime))
 		if m.Node == loss.Node && m.Node == holder.Node && !wasAway {
 			return false
 		}

@@ -30,9 +30,9 @@ func TestInterruptions(t *testing.T) {
 	alone.Holder.Since = minute(-1)
 	members := []highlander.Member{{Node: "b#1", Since: minute(-60)}, {Node: "reconnected#1", Since: night.Add(-time.Second)}}
 	for node, at := range map[string]time.Time{"a#2": night, "shared#1": night, "earlier#1": minute(-1), "later#1": minute(1)} {
-		members = append(members, highlander.Member{Node: node, Since: minute(-60), Hint: hooks.WithServerReturns("", at, at)})
+		members = append(members, highlander.Member{Node: node, Since: minute(-60), Hint: hooks.Hint{ServerReturns: hooks.ServerReturns{First: at, Last: at}}.String()})
 	}
-	members = append(members, highlander.Member{Node: "again#1", Since: minute(-60), Hint: hooks.WithServerReturns("", minute(-1), minute(1))})
+	members = append(members, highlander.Member{Node: "again#1", Since: minute(-60), Hint: hooks.Hint{ServerReturns: hooks.ServerReturns{First: minute(-1), Last: minute(1)}}.String()})
 	members = append(members, highlander.Member{Node: "witnessed#1", Since: minute(-60)})
 	resumed := func(node, next string, history ...highlander.LeaseEnd) highlander.IDStatus {
 		id := running("x", node, next, history...)

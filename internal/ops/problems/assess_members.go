@@ -9,9 +9,23 @@ import (
 	"highlander/internal/hooks"
 )
 
+// member is a member of a report, with its hint parsed once for all rules.
+type member struct {
+	highlander.Member
+	hint hooks.Hint
+}
+
+func membersOf(reported []highlander.Member) []member {
+	members := make([]member, len(reported))
+	for i, m := range reported {
+		members[i] = member{m, hooks.ParseHint(m.Hint)}
+	}
+	return members
+}
+
 // problemsOfMembers returns the warnings about the setup of the nodes, their number and their --notify: at most
 // one problem of each kind.
-func problemsOfMembers(members []highlander.Member) []Problem {
+func problemsOfMembers(members []member) []Problem {
 	return slices.Concat(
 		problemOfPorts(members),
 		problemOfWarnings(UnsafeQuorum, members, func(w highlander.MemberWarnings) string { return w.Quorum }),
@@ -23,7 +37,7 @@ func problemsOfMembers(members []highlander.Member) []Problem {
 
 // problemOfWarnings combines the members' warnings of one kind into a single problem, or returns nil if there
 // are none. textOf selects the warning's text. A text that several hosts have is listed once.
-func problemOfWarnings(kind Kind, members []highlander.Member, textOf func(highlander.MemberWarnings) string) []Problem {
+func problemOfWarnings(kind Kind, members []member, textOf func(highlander.MemberWarnings) string) []Problem {
 	var nodes, texts []string
 	nodesWith := map[string][]string{}
 	for _, m := range members {
@@ -51,7 +65,7 @@ func problemOfWarnings(kind Kind, members []highlander.Member, textOf func(highl
 }
 
 // problemOfPorts returns the warning about closed ports. It adds the remedy, which is the same for all hosts.
-func problemOfPorts(members []highlander.Member) []Problem {
+func problemOfPorts(members []member) []Problem {
 	problems := problemOfWarnings(ClosedPort, members, func(w highlander.MemberWarnings) string { return w.Port })
 	for i := range problems {
 		problems[i].Detail += "; open the port for TCP and UDP, or set advertise=IP:PORT there"
@@ -63,12 +77,12 @@ func problemOfPorts(members []highlander.Member) []Problem {
 // warning remains after the quorum is lost, because otherwise losing another host would look like a recovery. A
 // cluster that has no quorum configured never gets this warning: it works with a single node, whose ids then
 // show [NoStandby].
-func problemOfHostCount(members []highlander.Member) []Problem {
+func problemOfHostCount(members []member) []Problem {
 	if len(members) == 0 {
 		return nil
 	}
-	count, hasQuorum := hooks.HostCountIn(members[0].Hint) // every member reports the same count
-	if !hasQuorum || count.Heard > count.Quorum {
+	count := members[0].hint.Hosts // every member reports the same count
+	if count.Quorum == 0 || count.Heard > count.Quorum {
 		return nil
 	}
 

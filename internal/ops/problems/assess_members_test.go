@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/hooks"
 )
 
 func TestWarningsOfMembersShareOneLineForEachKind(t *testing.T) {
@@ -33,12 +32,12 @@ func TestWarningsOfMembersShareOneLineForEachKind(t *testing.T) {
 func TestClusterThatCannotLoseAnotherHostHasAWarning(t *testing.T) {
 	const warning = "cluster: no spare host, work needs 2 hosts for its quorum, and has "
 	for hint, want := range map[string][]string{
-		"": nil, // a server, or no quorum
-		hooks.HostCount{Heard: 3, Quorum: 2}.AddTo(""):           nil,
-		hooks.HostCount{Heard: 2, Quorum: 2}.AddTo("revision=1"): {warning + "2 (a, b); start or add a host"},
-		hooks.HostCount{Heard: 1, Quorum: 2}.AddTo(""):           {warning + "1 (a, b); start or add a host"},
+		"":                            nil, // a server, or no quorum
+		"hosts=3&quorum=2":            nil,
+		"revision=1&hosts=2&quorum=2": {warning + "2 (a, b); start or add a host"},
+		"hosts=1&quorum=2":            {warning + "1 (a, b); start or add a host"},
 	} {
 		members := []highlander.Member{{Node: "a#1", Hint: hint}, {Node: "a#2"}, {Node: "b#1"}, {Node: "c#1", SilentSince: night}}
-		expectLines(t, problemsOfMembers(members), Problem.String, want...)
+		expectLines(t, problemsOfMembers(membersOf(members)), Problem.String, want...)
 	}
 }

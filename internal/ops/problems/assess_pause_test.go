@@ -8,7 +8,7 @@ import (
 
 	"highlander"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/crontab/jobset"
+	"highlander/internal/hooks"
 )
 
 func TestPausedCrontabIsOneLine(t *testing.T) {
@@ -27,7 +27,7 @@ func TestPausedCrontabIsOneLine(t *testing.T) {
 	} {
 		holder := highlander.Holder{Node: "a#1"}
 		report := highlander.Report{
-			Members: []highlander.Member{{Node: "b#1", Hint: string(jobset.Copy{Name: "shop", Jobs: 2, Bad: c.bad}.Hint())}},
+			Members: []highlander.Member{{Node: "b#1", Hint: hooks.Hint{Crontab: &hooks.CrontabCopy{Name: "shop", Jobs: 2, Bad: c.bad}}.String()}},
 			IDs:     []highlander.IDStatus{{ID: "shop", Holder: holder, Checkpoint: []byte(cronline.Header + c.mark)}},
 		}
 		for _, id := range []string{"shop/a", "shop/alone"} {

@@ -5,18 +5,18 @@ import (
 	"time"
 
 	"highlander"
-	"highlander/internal/ops/rollout"
+	"highlander/internal/hooks"
 )
 
-// revisionStates has the rollout state of each responding node that has a revision (a version of its program:
+// revisionStates has each responding node that has a revision (a version of its program:
 // see package rollout). Nodes that have left are not included, so the warning about a failed revision ends
 // after a rollback, as well as when the revision passes its trial.
-type revisionStates []rollout.RevisionState
+type revisionStates []*member
 
-func revisionStatesIn(report highlander.Report) (all revisionStates) {
-	for _, m := range report.Members {
-		if s, found := rollout.RevisionStateOf(m); found && m.SilentSince.IsZero() {
-			all = append(all, s)
+func revisionStatesIn(members []member) (all revisionStates) {
+	for i, m := range members {
+		if m.hint.Revision.Name != "" && m.SilentSince.IsZero() {
+			all = append(all, &members[i])
 		}
 	}
 	return all
@@ -25,21 +25,22 @@ func revisionStatesIn(report highlander.Report) (all revisionStates) {
 // problemOf returns a warning about the revision that most recently failed its trial for an id, or the zero
 // value if none has failed.
 func (all revisionStates) problemOf(id highlander.IDStatus, now time.Time) Problem {
-	var last, holder rollout.RevisionState
-	for _, s := range all {
-		if s.FailedAt.After(last.FailedAt) && s.IsOf(id.ID) {
-			last = s
+	var last, holder hooks.Revision
+	var lastNode string
+	for _, m := range all {
+		if r := &m.hint.Revision; r.FailedAt.After(last.FailedAt) && r.IsOf(id.ID) {
+			last, lastNode = *r, m.Node
 		}
-		if s.Node == id.Holder.Node {
-			holder = s
+		if m.Node == id.Holder.Node {
+			holder = m.hint.Revision
 		}
 	}
 	if !last.HasFailed() {
 		return Problem{}
 	}
 
-	p := Problem{Kind: BadRevision, Detail: fmt.Sprintf("%s failed on %s at %s", last.Revision, Host(last.Node), Time(last.FailedAt))}
-	if holder.Revision != last.Revision && now.Before(last.RetryAt) {
+	p := Problem{Kind: BadRevision, Detail: fmt.Sprintf("%s failed on %s at %s", last.Name, Host(lastNode), Time(last.FailedAt))}
+	if holder.Name != last.Name && now.Before(last.RetryAt) {
 		// The time of the next try is omitted if a node of the failed revision holds the id, because that node
 		// runs the child without waiting for that time.
 		p.Detail += fmt.Sprintf(" (next try at %s)", Time(last.RetryAt))
@@ -47,7 +48,7 @@ func (all revisionStates) problemOf(id highlander.IDStatus, now time.Time) Probl
 	switch {
 	case last.Died:
 		p.Detail += ": its node died with it, as in an OOM kill"
-	case id.Failure != nil && id.Failure.Node == last.Node:
+	case id.Failure != nil && id.Failure.Node == lastNode:
 		return withError(p, id.Failure)
 	default: // the error is gone, because the cluster keeps only the last failure of an id
 		p.Detail += ": see the log of that node"

@@ -30,7 +30,7 @@ func TestBadRevisionPointsToTheLogAfterAFailureElsewhere(t *testing.T) {
 
 	for node, want := range map[string]string{"b#1": ": no such table", "a#1": ": see the log of that node"} {
 		id := highlander.IDStatus{ID: "api", Failure: &highlander.Failure{Node: node, Error: "no such table"}}
-		p := revisionStatesIn(highlander.Report{Members: []highlander.Member{failed}}).problemOf(id, night)
+		p := revisionStatesIn(membersOf([]highlander.Member{failed})).problemOf(id, night)
 		if !strings.HasSuffix(p.Detail, want) {
 			t.Errorf("after a failure on %s, status shows %q", node, p.Text())
 		}

@@ -5,11 +5,13 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/hooks"
 )
 
 func TestTwoKindsOfWorkUnderOneIDAreAnErrorAfterADeploysTime(t *testing.T) {
 	node := func(name string, work Work, id string, age time.Duration) highlander.Member {
-		return highlander.Member{Node: name, Since: night.Add(-age), Hint: string(work.hint(id))}
+		hint := hooks.Hint{Work: hooks.Work{Kind: string(work), IDSum: hooks.IDSum(id)}}
+		return highlander.Member{Node: name, Since: night.Add(-age), Hint: hint.String()}
 	}
 	silent := node("c#1", Crontab, "shop", time.Hour)
 	silent.SilentSince = night

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"highlander"
-	"highlander/internal/hooks"
 )
 
 func TestHeadlineSaysWhatAnErrorMeansForTheWork(t *testing.T) {
@@ -38,7 +37,7 @@ func TestHeadlineSaysWhatAnErrorMeansForTheWork(t *testing.T) {
 func TestHeadlineOfAHostThatIsCutOffSaysJustThat(t *testing.T) {
 	report := highlander.Report{
 		IDs:     []highlander.IDStatus{{ID: "mailer", State: highlander.IDVacant}},
-		Members: []highlander.Member{{Node: "c#1", Hint: hooks.HostCount{Heard: 1, Quorum: 2}.AddTo("")}},
+		Members: []highlander.Member{{Node: "c#1", Hint: "hosts=1&quorum=2"}},
 	}
 	const stopped = "Work is not being done (mailer: no holder)."
 	if got := Assess(report, night).Headline(); got != stopped {

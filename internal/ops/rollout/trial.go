@@ -87,8 +87,8 @@ type Trial struct {
 // the trial with setHint.
 func New(cluster highlander.Cluster, setHint func(hooks.Hint), id, revision string, mark Mark, log *slog.Logger) *Trial {
 	t := &Trial{cluster: cluster, setHint: setHint, id: id, mark: mark, log: log.With("id", id, "revision", revision)}
-	t.candidate = candidate{id: id, own: RevisionState{Node: cluster.Node(), Revision: revision, idSum: hooks.IDSum(id)}}
-	setHint(t.candidate.own.hint())
+	t.candidate = candidate{id: id, own: nodeState{hooks.Revision{Name: revision, IDSum: hooks.IDSum(id)}, cluster.Node()}}
+	setHint(hooks.Hint{Revision: t.candidate.own.Revision})
 	if mark.TakeOver() {
 		// The previous process died while it ran the child on trial. Schedule no retry, because each new
 		// process would count its failures from zero, and the retries would never end.
@@ -103,12 +103,12 @@ func New(cluster highlander.Cluster, setHint func(hooks.Hint), id, revision stri
 func (t *Trial) Err() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.candidate.own.Passed {
+	if t.candidate.own.HasPassed() {
 		return nil
 	}
-	pending := fmt.Errorf("revision %s has not passed yet: it has to run for %v, and be healthy", t.candidate.own.Revision, t.candidate.timeToPass().Round(time.Second))
+	pending := fmt.Errorf("revision %s has not passed yet: it has to run for %v, and be healthy", t.candidate.own.Name, t.candidate.timeToPass().Round(time.Second))
 	if t.isIneligible && t.runningSince.IsZero() {
-		pending = fmt.Errorf("revision %s has not passed yet: this node cannot try it while its --only-if fails", t.candidate.own.Revision)
+		pending = fmt.Errorf("revision %s has not passed yet: this node cannot try it while its --only-if fails", t.candidate.own.Name)
 	}
 	return cmp.Or(t.candidate.whyStandAside(time.Now()), pending)
 }
@@ -135,7 +135,7 @@ func (t *Trial) poll(ctx context.Context) (isOver bool) {
 	var asks bool
 	t.update(func(c *candidate, now time.Time) {
 		isHealthy := t.isHealthy || !t.hasCheck
-		if !c.own.Passed && isHealthy && t.runTime(now) >= c.timeToPass() {
+		if !c.own.HasPassed() && isHealthy && t.runTime(now) >= c.timeToPass() {
 			c.notePass(now)
 		}
 		if now.After(c.retryUntil) && t.runningSince.IsZero() {
@@ -256,11 +256,11 @@ func (t *Trial) update(change func(c *candidate, now time.Time)) {
 		return
 	}
 
-	t.setHint(own.hint())
+	t.setHint(hooks.Hint{Revision: own.Revision})
 	switch {
-	case own.Passed && !before.Passed:
+	case own.HasPassed() && !before.HasPassed():
 		t.log.Info("the revision has passed, and this node is ready")
-	case own.Failures > before.Failures, before.Passed && !own.Passed:
+	case own.Failures > before.Failures, before.HasPassed() && !own.HasPassed():
 		t.log.Warn("the revision has failed, and this node is not ready; roll it back, or deploy a fix")
 	}
 }

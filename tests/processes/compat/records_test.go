@@ -12,7 +12,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/crontab/jobset"
+	"highlander/internal/hooks"
 	"highlander/internal/ops/alarm"
 	"highlander/internal/ops/problems"
 	"highlander/internal/test/suite"
@@ -148,8 +148,8 @@ func TestNamesOfProblemsStay(t *testing.T) {
 // real processes, that takes three calls in 15 s.
 func TestHintOfFailingNotifyStays(t *testing.T) {
 	const hint = "notify_fails=true"
-	if problems.NotifyFailsHint != hint {
-		t.Errorf("the hint %q is now %q", hint, problems.NotifyFailsHint)
+	if got := (hooks.Hint{NotifyFails: true}).String(); got != hint {
+		t.Errorf("the hint %q is now %q", hint, got)
 	}
 	report := highlander.Report{Members: []highlander.Member{{Node: "a#1", Hint: hint}}}
 	if got := problems.Assess(report, time.Now()).Problems; len(got) != 1 || got[0].Kind != problems.NotifyFails {
@@ -160,7 +160,7 @@ func TestHintOfFailingNotifyStays(t *testing.T) {
 // The hint is tested in memory, because a real process publishes it only in a setup that needs a mount.
 func TestHintOfAStaleCrontabStays(t *testing.T) {
 	const hint = "crontab=&digest=bc462b&jobs=2&stale=true"
-	if got := (jobset.Copy{Jobs: 2, Digest: "bc462b", Stale: true}).Hint(); got != hint {
+	if got := (hooks.Hint{Crontab: &hooks.CrontabCopy{Jobs: 2, Digest: "bc462b", Stale: true}}).String(); got != hint {
 		t.Errorf("the hint %q is now %q", hint, got)
 	}
 	report := highlander.Report{Members: []highlander.Member{{Node: "a#1", Hint: hint}}}

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"highlander"
 	"highlander/internal/hooks"
 	"highlander/internal/ops/rollout"
 	"highlander/internal/test/suite"
@@ -69,12 +68,11 @@ func (p *process) newTrial(w Worker) *rollout.Trial {
 
 // recordReadiness records the readiness that the process has announced to its cluster.
 func (p *process) recordReadiness(hint hooks.Hint) {
-	state, _ := rollout.RevisionStateOf(highlander.Member{Hint: hint.Text()})
 	p.record(func(*Journal) {
 		switch wasReady := p.isReady(Span{Never, Never}); {
-		case wasReady && !state.Passed:
+		case wasReady && !hint.Revision.HasPassed():
 			p.Unready = append(p.Unready, Span{now(), Never})
-		case !wasReady && state.Passed:
+		case !wasReady && hint.Revision.HasPassed():
 			p.Unready[len(p.Unready)-1].To = now()
 		}
 	})

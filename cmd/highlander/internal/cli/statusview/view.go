@@ -14,8 +14,8 @@ import (
 	"highlander/cron"
 	"highlander/internal/crontab/cronline"
 	"highlander/internal/crontab/jobset"
+	"highlander/internal/hooks"
 	"highlander/internal/ops/problems"
-	"highlander/internal/ops/rollout"
 )
 
 // View is what status shows, and its JSON.
@@ -58,15 +58,15 @@ const (
 )
 
 func revisionOf(m highlander.Member) Revision {
-	switch s, found := rollout.RevisionStateOf(m); {
-	case !found:
+	switch r := hooks.ParseHint(m.Hint).Revision; {
+	case r.Name == "":
 		return Revision{}
-	case s.Passed:
-		return Revision{s.Revision, RevisionPassed}
-	case s.HasFailed():
-		return Revision{s.Revision, RevisionFailed}
+	case r.HasPassed():
+		return Revision{r.Name, RevisionPassed}
+	case r.HasFailed():
+		return Revision{r.Name, RevisionFailed}
 	default:
-		return Revision{s.Revision, RevisionPending}
+		return Revision{r.Name, RevisionPending}
 	}
 }
 

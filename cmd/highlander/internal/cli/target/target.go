@@ -143,7 +143,7 @@ func (c *Cluster) Join(ctx context.Context) (joined highlander.Cluster, guarded 
 		hooks.NodeOf(node).CatchUpFrom = began
 	}
 	if c.hasTemporaryState {
-		hooks.NodeOf(node).NewHintPart()(temporaryStateHint)
+		hooks.NodeOf(node).NewHintPart()(hooks.Hint{HasTemporaryState: true})
 	}
 	guarded.Port, err = port.File()
 	return node, guarded, err

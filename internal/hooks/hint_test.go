@@ -27,7 +27,7 @@ func (n *hintedNode) failedChecks() []FailedCheck {
 func TestFailedChecksShareTheHintWithItsOtherPart(t *testing.T) {
 	n := newHintedNode()
 	n.SetIneligible("b & c", errors.New("no\nmount at postgres://app:s3cret@db/app"))
-	n.NewHintPart()("revision=1")
+	n.NewHintPart()(Hint{NotifyFails: true})
 	n.SetIneligible("a", errors.New("no disk"))
 	if got, want := n.failedChecks(), []FailedCheck{{"a", "no disk"}, {"b & c", "no mount at postgres://app:xxxxx@db/app"}}; !slices.Equal(got, want) {
 		t.Errorf("the hint has %q, want %q", got, want)
@@ -41,7 +41,7 @@ func TestFailedChecksShareTheHintWithItsOtherPart(t *testing.T) {
 
 	n.SetIneligible("a", nil)
 	n.SetIneligible("b & c", nil)
-	if got := n.published[len(n.published)-1]; got != "revision=1" {
+	if got := n.published[len(n.published)-1]; got != "notify_fails=true" {
 		t.Errorf("the hint of an eligible node is %q", got)
 	}
 }
