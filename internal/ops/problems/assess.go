@@ -64,43 +64,63 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 	all := slices.Concat(cluster.problems(), problemsOfMembers(members), a.copies.problemsOfUnnamed())
 	for i := range a.IDs {
 		id := &a.IDs[i]
-		var leftBehind Problem
-		if len(crontabs) > 0 {
-			name, isNamed := crontabs[cronline.OriginOf(id.Checkpoint).Crontab]
-			if id.Holder.Node != "" && id.Holder.Next == "" {
-				id.Holder.Next = name.Holder.Next
-			}
-			if isNamed && isInTransit(*id, name, now) {
-				continue
-			}
-			leftBehind = runLeftBehind(*id, name, now)
+		var crontab highlander.IDStatus // the id of the named crontab that contains this job, if any
+		var isInNamedCrontab bool
+		if len(crontabs) > 0 { // spares decoding every checkpoint
+			crontab, isInNamedCrontab = crontabs[cronline.OriginOf(id.Checkpoint).Crontab]
+		}
+		if id.Holder.Node != "" && id.Holder.Next == "" {
+			id.Holder.Next = crontab.Holder.Next
+		}
+		if isInNamedCrontab && isInTransit(*id, crontab, now) {
+			continue
 		}
 
-		own := moreUrgent(moreUrgent(problemOf(*id, now), leftBehind), interruptionProblem(*id, members, now))
-		own = moreUrgent(checks.holderProblem(*id), own)
-		isHeldBack := own.Kind == Overdue || own.Kind == LongQueued
-		if isHeldBack && checks.failsOnHolder(crontabs[cronline.OriginOf(id.Checkpoint).Crontab]) {
+		// The rules for the id's own state come first, because they alone show whether a job is held back.
+		p := mostUrgent(
+			checks.holderProblem(*id),
+			problemOf(*id, now),
+			runLeftBehind(*id, crontab, now),
+			interruptionProblem(*id, members, now),
+		)
+		if isHeldBack := p.Kind == Overdue || p.Kind == LongQueued; isHeldBack && checks.failsOnHolder(crontab) {
 			continue // the crontab's own problem already explains the delay
 		}
-		ofNodes := moreUrgent(work.problemOf(id.ID, now), moreUrgent(a.copies.problemOf(*id), revisions.problemOf(*id, now)))
-		if p := cluster.explain(*id, checks.explain(*id, moreUrgent(own, ofNodes))); p.Kind != "" {
-			p.Subject, p.Count, p.Severity = id.ID, 1, p.Kind.severity()
-			origin := cronline.OriginOf(id.Checkpoint)
-			p.Source, p.crontab = origin.Source, origin.Crontab
-			p.isFailedReload = p.Kind == Stuck && a.isCrontab(*id) && !checks.failsOnHolder(*id)
-			_, isInNamedCrontab := crontabs[p.crontab]
-			isVacant := p.Kind == NoHolder && id.State != highlander.IDRunning // a page may hide a frozen holder
-			isWanted := checks.has(id.ID) || isStillWanted(*id, report)
-			p.mayBeRetired = isVacant && !isInNamedCrontab && !cluster.isPaused(*id, p.Kind) && !isWanted
-			if isAboutQueue(p, *id) {
-				p = blockers().explain(p, *id)
-			}
-			a.byID[id.ID] = p
-			all = append(all, p)
+		p = mostUrgent(p,
+			work.problemOf(id.ID, now),
+			a.copies.problemOf(*id),
+			revisions.problemOf(*id, now),
+		)
+		if p = cluster.explain(*id, checks.explain(*id, p)); p.Kind == "" {
+			continue
 		}
+
+		p.Subject, p.Count, p.Severity = id.ID, 1, p.Kind.severity()
+		origin := cronline.OriginOf(id.Checkpoint)
+		p.Source, p.crontab = origin.Source, origin.Crontab
+		p.isFailedReload = p.Kind == Stuck && a.isCrontab(*id) && !checks.failsOnHolder(*id)
+		isVacant := p.Kind == NoHolder && id.State != highlander.IDRunning // a page may hide a frozen holder
+		isWanted := checks.has(id.ID) || isStillWanted(*id, report)
+		p.mayBeRetired = isVacant && !isInNamedCrontab && !cluster.isPaused(*id, p.Kind) && !isWanted
+		if isAboutQueue(p, *id) {
+			p = blockers().explain(p, *id)
+		}
+		a.byID[id.ID] = p
+		all = append(all, p)
 	}
 	a.Problems = summarize(a.addCrontabPauses(all, crontabs))
 	return a
+}
+
+// mostUrgent returns the most urgent of the problems that a list of rules has found, or the zero value if they
+// have found none. Among problems of the same kind, the first wins.
+func mostUrgent(found ...Problem) (worst Problem) {
+	for _, p := range found {
+		if p.Kind != "" && !worst.Kind.MayHide(p.Kind) {
+			worst = p
+		}
+	}
+	return worst
 }
 
 // isInTransit reports whether a job of a named crontab is in a temporary state that is not a problem. Either
