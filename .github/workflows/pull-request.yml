@@ -64,7 +64,7 @@ jobs:
           cache: false
       # These are the packages of "make test-oldest", whose recipe needs Unix.
       - name: Test the library modules
-        run: go list ./... ./{etcd,integration,kubernetes,metrics,mysql,nats,postgres,redis}/... | grep -v /internal/test/ | xargs go test
+        run: go list ./... ./{etcd,kubernetes,metrics,mysql,nats,postgres,redis,tests/libraries}/... | grep -v /internal/test/ | xargs go test
 
   ci:
     runs-on: ubuntu-24.04

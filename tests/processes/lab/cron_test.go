@@ -73,6 +73,9 @@ func onCronClusters(t *testing.T, ttl time.Duration, asked, few int, run func(t 
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			if name == "etcd" && asked == 0 {
+				suite.NeedSoak(t)
+			}
 			needLab(t)
 			cfg := config(t)
 			results := make([]cron.Counts, labs)

@@ -19,7 +19,6 @@ import (
 func TestFullServerStopsNoChild(t *testing.T) {
 	t.Parallel()
 	onServers(t, func(t *testing.T, server ServerConfig) {
-		needSoakUnlessPostgres(t)
 		runAlone(t, newDefaultLab(t, server, time.Second), Planned{Kind: FullServer})
 	})
 }

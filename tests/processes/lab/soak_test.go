@@ -54,7 +54,6 @@ func TestFaults(t *testing.T) {
 func TestRoutineFaults(t *testing.T) {
 	t.Parallel()
 	onServers(t, func(t *testing.T, server ServerConfig) {
-		needSoakUnlessPostgres(t)
 		kinds := slices.Concat(Outages, Deploys)
 		runLabs(t, Config{TTL: time.Minute, Server: server}, kinds, len(kinds), 1)
 	})
@@ -64,7 +63,6 @@ func TestRoutineFaults(t *testing.T) {
 func TestRideOutFaults(t *testing.T) {
 	t.Parallel()
 	onServers(t, func(t *testing.T, server ServerConfig) {
-		needSoakUnlessPostgres(t)
 		kinds := slices.Concat(allKinds(), slices.Repeat(Outages, 3))
 		runLabs(t, Config{TTL: serverTTL, Server: server, RideOut: time.Hour}, kinds, 12, 1)
 	})
@@ -81,7 +79,7 @@ func TestSharedPortsFaults(t *testing.T) {
 	runLabs(t, Config{Neighbors: 1, Quorum: 2, State: true}, slices.Concat(quorumKinds(t), []Kind{PowerOff, PowerOff}), 8, 1)
 }
 
-// onServers runs a parallel subtest for each server.
+// onServers runs a parallel subtest for each server. CI has only the one on PostgreSQL.
 func onServers(t *testing.T, test func(*testing.T, ServerConfig)) {
 	t.Run("postgres", func(t *testing.T) {
 		t.Parallel()
@@ -89,19 +87,21 @@ func onServers(t *testing.T, test func(*testing.T, ServerConfig)) {
 	})
 	t.Run("mysql", func(t *testing.T) {
 		t.Parallel()
+		needSoakOrFaults(t)
 		servers.Need(t, "mariadbd")
 		servers.Need(t, "mariadb")
 		test(t, MariaDB())
 	})
 	t.Run("etcd", func(t *testing.T) {
 		t.Parallel()
+		needSoakOrFaults(t)
 		test(t, etcdCluster(t))
 	})
 }
 
-// needSoakUnlessPostgres leaves the other servers to the soak check, and to the flag -faults.
-func needSoakUnlessPostgres(t *testing.T) {
-	if *faultsFlag == 0 && path.Base(t.Name()) != "postgres" {
+// needSoakOrFaults leaves a test to the soak check, and to the flag -faults.
+func needSoakOrFaults(t *testing.T) {
+	if *faultsFlag == 0 {
 		suite.NeedSoak(t)
 	}
 }

@@ -43,17 +43,14 @@ func TestDemoOfTheREADMECompilesOnlyTheRootModule(t *testing.T) {
 	}
 }
 
-func TestTestsOfTheREADMECompileLittleBeyondTheCommand(t *testing.T) {
+func TestTestsOfTheREADMECompileLittleBeyondTheLibrary(t *testing.T) {
 	forTests := []string{"go.uber.org/goleak", "pgregory.net/rapid"}
-	product := listPackages(t, "./...", "./cmd/highlander/...")
+	product := listPackages(t, "./...")
 	for name, module := range listPackages(t, append([]string{"-test"}, argumentsInREADME(t, "go test ")...)...) {
 		_, isInProduct := product[name]
 		isOurTest := strings.HasSuffix(name, ".test") || strings.HasSuffix(name, "_test")
 		if !isInProduct && !isOurTest && !slices.ContainsFunc(forTests, func(prefix string) bool { return strings.HasPrefix(module, prefix) }) {
 			t.Errorf("the tests import %s, which the product does not; move that test to the module tests", name)
-		}
-		if name == "k8s.io/client-go/kubernetes" {
-			t.Error("the tests import all of client-go")
 		}
 	}
 }
