@@ -110,7 +110,7 @@ func newMembers(services []Service) []*member {
 }
 
 func newMember(service Service) *member {
-	m := &member{Child: Child{Service: service}}
+	m := &member{Service: service}
 	if child, ok := service.(Child); ok {
 		m.Child = child
 	} else if child, ok := service.(*Child); ok && child != nil {

@@ -55,7 +55,7 @@ func (m *stateMachine) acknowledge(now time.Time) bool {
 		return false
 	}
 	m.AcknowledgedAt = milliOf(now)
-	m.ended = append(m.ended, runEnd{RunEnd: hooks.RunEnd{Acknowledges: true}})
+	m.ended = append(m.ended, runEnd{Acknowledges: true})
 	return true
 }
 

@@ -2,8 +2,6 @@ package cron
 
 import (
 	"time"
-
-	"highlander/internal/hooks"
 )
 
 // A command takes its period from the clock, as in "mv app.log app-$(date +%F).log". If it caught up
@@ -41,5 +39,5 @@ func (m *stateMachine) missDay(now, first time.Time, count int64) {
 	series := entry{Tick: milliOf(first), Ticks: count, Outcome: Missed, Error: dayOverCause}
 	m.record(series)
 	m.notRun = append(m.notRun, series)
-	m.ended = append(m.ended, runEnd{RunEnd: hooks.RunEnd{Tick: first, Time: now, Node: m.node, Error: series.describeFailure()}})
+	m.ended = append(m.ended, runEnd{Tick: first, Time: now, Node: m.node, Error: series.describeFailure()})
 }

@@ -126,7 +126,7 @@ func TestCertainFailureDoesNotWaitBehindAGuess(t *testing.T) {
 	now := at("2027-01-01T00:00:00Z")
 	var q endQueue
 	q.add(runEnd{hooks.RunEnd{Tick: now, Error: "guess"}, now.Add(reportWait)})
-	q.add(runEnd{RunEnd: hooks.RunEnd{Tick: now.Add(time.Second), Error: "certain"}})
+	q.add(runEnd{Tick: now.Add(time.Second), Error: "certain"})
 
 	var got []string
 	q.flush(now, func(end hooks.RunEnd) { got = append(got, end.Error) })

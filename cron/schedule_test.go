@@ -88,7 +88,7 @@ func TestTicks(t *testing.T) {
 	} {
 		s, tick := mustParse(t, c.schedule, c.zone), at(c.after)
 		var got []string
-		for range strings.Fields(c.want) {
+		for range strings.FieldsSeq(c.want) {
 			tick = s.Next(tick)
 			got = append(got, tick.Format("2006-01-02T15:04Z07:00"))
 		}

@@ -5,7 +5,6 @@ import (
 	"sync"
 	"testing"
 
-	"highlander/cron"
 	"highlander/gossip"
 	"highlander/internal/crontab/jobset"
 	"highlander/internal/test/suite"
@@ -14,13 +13,13 @@ import (
 // serveCrontab serves the crontab "shop", whose job sends the name of the node at each take-over.
 func (w *world) serveCrontab(t *testing.T, c *gossip.Cluster, ran chan<- string) {
 	set := jobset.New(c, jobset.Config{Name: "shop", Logger: w.log})
-	set.Update([]jobset.Job{{Job: cron.Job{ID: "job", Schedule: "@reboot", Run: func(ctx context.Context) error {
+	set.Update([]jobset.Job{{ID: "job", Schedule: "@reboot", Run: func(ctx context.Context) error {
 		select {
 		case ran <- c.Node():
 		case <-ctx.Done():
 		}
 		return nil
-	}}}})
+	}}})
 
 	var serving sync.WaitGroup
 	t.Cleanup(serving.Wait)

@@ -65,8 +65,7 @@ func listen(bind string) (*Port, error) {
 	p := &Port{Dial: dialer.DialContext}
 	p.Send = p.send
 	if err := p.bind(addr); err != nil {
-		var reason *os.SyscallError
-		if errors.As(err, &reason) {
+		if reason, ok := errors.AsType[*os.SyscallError](err); ok {
 			err = reason.Err
 		}
 		return nil, fmt.Errorf("gossip: cannot listen on address %s: %w", bind, err)

@@ -116,7 +116,7 @@ func TestLostNodeOnAnotherLoopbackAddressIsNotTakenForThisNode(t *testing.T) {
 	defer func() { suite.Must(t, c.Close()) }()
 
 	addr := net.TCPAddr{IP: net.IPv4(127, 0, 1, 2), Port: port.Addr().Port}
-	if c.search.visitLost(lostNode{Peer: coordinator.Peer{Name: "lost#1", Addr: addr.String()}}) {
+	if c.search.visitLost(lostNode{Name: "lost#1", Addr: addr.String()}) {
 		t.Error("the search has ended, although nobody answers")
 	}
 }

@@ -59,12 +59,10 @@ func (l layout) object(r store.Record) *coordination.Lease {
 	version, uid, _ := strings.Cut(r.Revision, "/")
 	value, beat := cutBeat(r)
 	o := &coordination.Lease{
-		ObjectMeta: meta.ObjectMeta{
-			Name:            l.namePrefix() + strings.ReplaceAll(r.Key, "/", "."),
-			Labels:          map[string]string{ownerLabel: owner},
-			ResourceVersion: version,
-			UID:             types.UID(uid),
-		},
+		Name:            l.namePrefix() + strings.ReplaceAll(r.Key, "/", "."),
+		Labels:          map[string]string{ownerLabel: owner},
+		ResourceVersion: version,
+		UID:             types.UID(uid),
 		Spec: coordination.LeaseSpec{
 			HolderIdentity: &value,               // kubectl shows it
 			RenewTime:      new(meta.NowMicro()), // the server ignores a write that changes nothing

@@ -49,9 +49,9 @@ func execUser(t *testing.T, credentials map[string]string) string {
 func (r *rights) allowCertificate() {
 	r.t.Helper()
 	_, err := r.admin.RbacV1().RoleBindings(r.namespace).Create(r.t.Context(), &rbac.RoleBinding{
-		ObjectMeta: meta.ObjectMeta{Name: "certificate"},
-		RoleRef:    r.binding.RoleRef,
-		Subjects:   []rbac.Subject{{Kind: rbac.UserKind, Name: "highlander test"}},
+		Name:     "certificate",
+		RoleRef:  r.binding.RoleRef,
+		Subjects: []rbac.Subject{{Kind: rbac.UserKind, Name: "highlander test"}},
 	}, meta.CreateOptions{})
 	must(r.t, err)
 }

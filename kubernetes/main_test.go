@@ -56,7 +56,7 @@ func sharedServer(t testing.TB) (admin *rest.Config) {
 
 // adminOf is for a client that may do everything.
 func adminOf(s *servers.Kubernetes) *rest.Config {
-	return &rest.Config{Host: "https://" + s.Addr, BearerToken: s.Token, TLSClientConfig: rest.TLSClientConfig{Insecure: true}}
+	return &rest.Config{Host: "https://" + s.Addr, BearerToken: s.Token, Insecure: true}
 }
 
 // startServer starts a server for one test, which does something to it.
@@ -94,7 +94,7 @@ func newNamespace(t testing.TB, server *rest.Config) *namespace {
 	n := &namespace{t: t, server: server}
 	n.admin, err = clientset.NewForConfigAndClient(server, client)
 	must(t, err)
-	made, err := n.admin.CoreV1().Namespaces().Create(t.Context(), &core.Namespace{ObjectMeta: meta.ObjectMeta{GenerateName: "test-"}}, meta.CreateOptions{})
+	made, err := n.admin.CoreV1().Namespaces().Create(t.Context(), &core.Namespace{GenerateName: "test-"}, meta.CreateOptions{})
 	must(t, err)
 	n.name = made.Name
 	n.rights = grantRights(t, n.admin, n.name)

@@ -116,9 +116,9 @@ func TestTheRoleOfAServiceNeedsAClusterAdministrator(t *testing.T) {
 	n := newNamespace(t, sharedServer(t))
 	for _, part := range []string{"view", "edit", "admin"} { // no controller runs that would combine them into "admin"
 		_, err := n.admin.RbacV1().RoleBindings(n.name).Create(t.Context(), &rbac.RoleBinding{
-			ObjectMeta: meta.ObjectMeta{Name: part},
-			RoleRef:    rbac.RoleRef{Kind: "ClusterRole", Name: "system:aggregate-to-" + part},
-			Subjects:   []rbac.Subject{{Kind: "User", Name: "owner"}},
+			Name:     part,
+			RoleRef:  rbac.RoleRef{Kind: "ClusterRole", Name: "system:aggregate-to-" + part},
+			Subjects: []rbac.Subject{{Kind: "User", Name: "owner"}},
 		}, meta.CreateOptions{})
 		must(t, err)
 	}

@@ -36,7 +36,7 @@ func kubeconfigFor(t *testing.T, server, proxyURL string) string {
 
 // storesFor returns a store of Open and a store of New. With a nil proxy, they obey the environment.
 func storesFor(t *testing.T, server string, proxy *url.URL) []store.Store {
-	config, proxyURL := &rest.Config{Host: server, TLSClientConfig: rest.TLSClientConfig{Insecure: true}}, ""
+	config, proxyURL := &rest.Config{Host: server, Insecure: true}, ""
 	if proxy != nil {
 		config.Proxy, proxyURL = http.ProxyURL(proxy), proxy.String()
 	}

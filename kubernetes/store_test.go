@@ -35,8 +35,8 @@ func openStore(t testing.TB, url string) store.Store {
 func TestTheObjectOfAnotherProgramIsLeftAlone(t *testing.T) {
 	n := newNamespace(t, sharedServer(t))
 	theirs := &coordination.Lease{
-		ObjectMeta: meta.ObjectMeta{Name: "highlander.id.worker"},
-		Spec:       coordination.LeaseSpec{HolderIdentity: new("controller")},
+		Name: "highlander.id.worker",
+		Spec: coordination.LeaseSpec{HolderIdentity: new("controller")},
 	}
 	theirs, err := n.leases().Create(t.Context(), theirs, meta.CreateOptions{})
 	must(t, err)

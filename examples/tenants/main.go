@@ -86,7 +86,7 @@ func follow(file string, cluster highlander.Cluster, tenants *highlander.Supervi
 			}
 
 			gone := maps.Clone(added)
-			for _, name := range strings.Fields(string(text)) {
+			for name := range strings.FieldsSeq(string(text)) {
 				if added[name] {
 					delete(gone, name)
 				} else if err := tenants.Add(newTenant(cluster, name)); err != nil {

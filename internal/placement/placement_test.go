@@ -5,8 +5,6 @@ import (
 	"math"
 	"testing"
 	"time"
-
-	"highlander"
 )
 
 func TestOrder(t *testing.T) {
@@ -37,7 +35,7 @@ func TestOrder(t *testing.T) {
 
 func TestWaits(t *testing.T) {
 	const s = time.Second
-	c := Candidate[time.Duration]{Placement: highlander.Placement{PreemptAfter: 30 * s, GoLastFor: 60 * s}, WaitingSince: 100 * s}
+	c := Candidate[time.Duration]{PreemptAfter: 30 * s, GoLastFor: 60 * s, WaitingSince: 100 * s}
 	endless := c
 	endless.PreemptAfter, endless.GoLastFor = math.MaxInt64, math.MaxInt64
 	newcomer := Candidate[time.Duration]{WaitingSince: 100 * s, ArrivedAt: 100 * s}

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/opencontainers/go-digest"
-	"github.com/opencontainers/image-spec/specs-go"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 	"oras.land/oras-go/v2"
 	"oras.land/oras-go/v2/content/oci"
@@ -74,7 +73,7 @@ func (img image) platform() v1.Platform { return v1.Platform{OS: "linux", Archit
 
 // pushContent stores the layers and the configuration, and returns the manifest that lists them.
 func (img image) pushContent(ctx context.Context, layout *oci.Store) (manifest v1.Manifest, err error) {
-	manifest = v1.Manifest{Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: v1.MediaTypeImageManifest}
+	manifest = v1.Manifest{SchemaVersion: 2, MediaType: v1.MediaTypeImageManifest}
 	config := v1.Image{
 		Created:  new(time.Unix(0, 0).UTC()),
 		Platform: img.platform(),

@@ -20,7 +20,7 @@ func TestOnlyANodeThatReturnsToALargerGroupHasDroppedOut(t *testing.T) {
 		var peers []*peer
 		sizes := map[string]int{}
 		for i, group := range test.groups {
-			peers = append(peers, &peer{Peer: Peer{Name: "abc"[i : i+1]}, group: group, follower: follower{claimsKnown: true}})
+			peers = append(peers, &peer{Name: "abc"[i : i+1], group: group, follower: follower{claimsKnown: true}})
 			sizes[group]++
 		}
 		delete(sizes, "")

@@ -432,7 +432,7 @@ func TestVacancyIsDatedAtTheLastTimeAtWhichTheLeaseWasValid(t *testing.T) {
 		want := end(s, coordinator, holder)
 		s.pass(20 * sec)
 		n := coordinator.node
-		if got := n.history.vacancyFor(&claim{Claim: Claim{ID: "id"}}, &n.members, n.clock).since; (got - want).Abs() > sec {
+		if got := n.history.vacancyFor(&claim{ID: "id"}, &n.members, n.clock).since; (got - want).Abs() > sec {
 			t.Errorf("%s: the id has been free since %v, want %v", name, got, want)
 		}
 	}
@@ -443,7 +443,7 @@ func TestLapsedLeaseWithoutHeldUntilDoesNotDateTheVacancy(t *testing.T) {
 	for reason, want := range map[highlander.Reason]time.Duration{highlander.ReasonStopped: 5 * sec, highlander.ReasonNoQuorum: longAgo} {
 		h := newHistory(newTable())
 		h.table.merge(Record{ID: "id", Ends: []End{{Node: "frozen", Time: int64(5 * sec), Reason: reason}}}, 0)
-		if got := h.vacancyFor(&claim{Claim: Claim{ID: "id"}}, &m, clock{}).since; got != want {
+		if got := h.vacancyFor(&claim{ID: "id"}, &m, clock{}).since; got != want {
 			t.Errorf("after the end %q, the id has been free since %v, want %v", reason, got, want)
 		}
 	}
@@ -492,7 +492,7 @@ func TestWaitIsExtendedByTheEndOfASiblingThatMayHaveMetTheHolder(t *testing.T) {
 		"an old one":                      {peer{arrivedAt: 5 * sec}, ifStarved},
 		"a new one":                       {peer{arrivedAt: 13 * sec}, 10 * sec},
 		"a new one that names the holder": {peer{arrivedAt: 13 * sec, follower: follower{named: []Peer{holder}}}, ifStarved},
-		"one on the holder's host":        {peer{Peer: Peer{Addr: "10.0.0.1:7947", HostID: "h1"}}, 14 * sec},
+		"one on the holder's host":        {peer{Addr: "10.0.0.1:7947", HostID: "h1"}, 14 * sec},
 	} {
 		out := newOutsiders(PeerTimeout)
 		out.add(newPeer(holder, 0), 10*sec, true, 12*sec)

@@ -3,13 +3,12 @@ package jobset
 import (
 	"testing"
 
-	"highlander/cron"
 	"highlander/internal/hooks"
 )
 
 // Nodes of different releases compare their digests.
 func TestDigestOfACopyStays(t *testing.T) {
-	a, b := Job{Job: cron.Job{ID: "a"}, Definition: "./one"}, Job{Job: cron.Job{ID: "b"}, Definition: "./two"}
+	a, b := Job{ID: "a", Definition: "./one"}, Job{ID: "b", Definition: "./two"}
 	for _, jobs := range [][]Job{{a, b}, {b, a}} {
 		want := hooks.CrontabCopy{Name: "shop", Jobs: 2, Digest: "bc462b"}
 		if got := copyOf("shop", jobs); got != want {

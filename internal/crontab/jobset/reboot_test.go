@@ -19,14 +19,14 @@ import (
 func daemons(t *testing.T) func(id string) Job {
 	var running atomic.Int32
 	return func(id string) Job {
-		return Job{Text: "./" + id, Job: cron.Job{ID: id, Schedule: "@reboot", Run: func(ctx context.Context) error {
+		return Job{Text: "./" + id, ID: id, Schedule: "@reboot", Run: func(ctx context.Context) error {
 			defer running.Add(-1)
 			if running.Add(1) > 1 {
 				t.Error("two daemons run")
 			}
 			<-ctx.Done()
 			return nil
-		}}}
+		}}
 	}
 }
 
@@ -194,7 +194,7 @@ func TestRebootLineThatBecomesIdleDuringAReloadDoesNotRunAgain(t *testing.T) {
 func TestRebootLineThatHasJustBecomeIdleKeepsItsFormerID(t *testing.T) {
 	g, l := openLine(t, noLease{})
 	job := daemons(t)("daemon").inSet("shop")
-	former := &removedJob{IDStatus: highlander.IDStatus{ID: same.ID}, origin: job.origin, inPreviousVersion: true}
+	former := &removedJob{ID: same.ID, origin: job.origin, inPreviousVersion: true}
 	h := &nameHolder{group: g, log: quiet}
 	l.open(h.underFormerID(job, former), nil)
 	l.Enter()

@@ -121,13 +121,13 @@ func (r *replica) cutOff() (heal func()) {
 
 // hourly returns a line whose runs take d.
 func hourly(id string, d time.Duration) Job {
-	return Job{Text: "./" + id, Job: cron.Job{ID: id, Schedule: "@hourly", Run: func(ctx context.Context) error {
+	return Job{Text: "./" + id, ID: id, Schedule: "@hourly", Run: func(ctx context.Context) error {
 		select {
 		case <-time.After(d):
 		case <-ctx.Done():
 		}
 		return nil
-	}}}
+	}}
 }
 
 // until lets time pass up to a duration after midnight.

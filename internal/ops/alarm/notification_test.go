@@ -144,7 +144,7 @@ func TestPauseDoesNotEndTheNotificationOfAHang(t *testing.T) {
 }
 
 func TestPauseDoesNotEndTheNotificationOfAFailingCheck(t *testing.T) {
-	n := notification{alert: alert{Kind: problems.Stuck}}
+	n := notification{Kind: problems.Stuck}
 	paused := highlander.IDStatus{ID: "shop", Checkpoint: []byte(cronline.Header + cronline.PauseMark)}
 	for hint, want := range map[string]bool{"ineligible=no+mount%0Ashop": true, "": false} {
 		if got := n.isHiddenByPause(paused, []highlander.Member{{Node: "a#1", Hint: hint}}); got != want {
@@ -392,7 +392,7 @@ func TestRecordHasRoomForFiftySeparateNotifications(t *testing.T) {
 
 	var tooMany record
 	for _, id := range ids {
-		tooMany.Notifications = append(tooMany.Notifications, &notification{alert: alert{ID: id, Keys: keys{keyOf(highlander.IDStatus{ID: id})}}})
+		tooMany.Notifications = append(tooMany.Notifications, &notification{ID: id, Keys: keys{keyOf(highlander.IDStatus{ID: id})}})
 	}
 	checkpoint, included := tooMany.fit()
 	if stored, ok := parseRecord(checkpoint); !ok || len(stored.Notifications) != len(included.Notifications) || len(stored.Notifications) < 50 {

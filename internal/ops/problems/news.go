@@ -60,7 +60,7 @@ func Changes(id highlander.IDStatus, known []highlander.LeaseEnd) []Change {
 			continue
 		}
 
-		c := Change{ID: id.ID, Time: end.Time, Details: Details{From: end.Node, Cause: Cause(end)}}
+		c := Change{ID: id.ID, Time: end.Time, From: end.Node, Cause: Cause(end)}
 		c.fromIneligible = end.Reason == highlander.ReasonIneligible
 		switch {
 		case end.Reason == highlander.ReasonFinished:

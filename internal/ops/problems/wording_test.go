@@ -114,7 +114,7 @@ func TestManyIDsShareALine(t *testing.T) {
 func TestNewsOfAFlappingIDIsBoundedAndNotGrouped(t *testing.T) {
 	var news News
 	for i := range 1000 {
-		news.Add([]Change{{ID: "x", Time: night.Add(time.Duration(i)), Details: Details{To: fmt.Sprint("n", i%2)}}})
+		news.Add([]Change{{ID: "x", Time: night.Add(time.Duration(i)), To: fmt.Sprint("n", i%2)}})
 	}
 	items := news.Items()
 	if len(news.events) != maxNews || len(items) != maxNews {

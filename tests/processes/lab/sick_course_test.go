@@ -234,7 +234,7 @@ func oneMessageNamesHost(c sickCourse) []suite.Violation {
 func soundCourse() sickCourse {
 	const period, length = 2 * time.Second, 100 * time.Second
 	c := sickCourse{
-		sickCase: sickCase{work: workload{period: period}, holder: "n2", sick: "n1"},
+		work: workload{period: period}, holder: "n2", sick: "n1",
 		span:     Span{0, length},
 		began:    time.Unix(0, 0),
 		record:   Record{HasQuorum: true, End: length, Processes: []Process{{Node: "n1"}, {Node: "n2"}}},

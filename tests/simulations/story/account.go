@@ -17,8 +17,8 @@ const accountPollInterval = 2 * second
 
 // The children of an [Account].
 var (
-	accountWorker = Worker{Child: Child{ID: "account-worker", StopTime: 20 * ms}, Backoff: 30 * second}
-	accountJob    = Job{Child: Child{ID: "account-job"}, Every: 15 * second, Takes: 500 * ms}
+	accountWorker = Worker{ID: "account-worker", StopTime: 20 * ms, Backoff: 30 * second}
+	accountJob    = Job{ID: "account-job", Every: 15 * second, Takes: 500 * ms}
 )
 
 // Account is a worker and a job that each replica adds to a supervisor while the account exists.

@@ -35,7 +35,7 @@ func TestRollCallOfACrowdMayTakeTwoAnswers(t *testing.T) {
 	t.Parallel()
 	j := Play(t, Story{
 		Cluster:  Cluster{Kind: Notifying, CrowdSize: 1},
-		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker"}}}},
+		Program:  Program{Workers: []Worker{{ID: "worker"}}},
 		Replicas: replicasOn("a", "b", "c", "d", "e", "f"),
 		Events:   []Event{{After: 10 * second, Action: SwitchOver{20 * second}}},
 		Quiet:    30 * second,
@@ -52,7 +52,7 @@ func TestWaitMayBeginWhenNewNodesFindTheirPredecessorsEnded(t *testing.T) {
 	t.Parallel()
 	j := Play(t, Story{
 		Cluster:  Cluster{Kind: Embedded},
-		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker"}}}},
+		Program:  Program{Workers: []Worker{{ID: "worker"}}},
 		Replicas: replicasOn("a", "a", "c"),
 		Events:   []Event{{After: 5 * second, Action: PowerFailure{map[Host]time.Duration{"a": 26 * second, "c": 6 * second}}}},
 		Quiet:    second,
@@ -67,7 +67,7 @@ func TestStatusMayShowTheCopyOfADeadNodeOnlyForItsRestAndATTL(t *testing.T) {
 	t.Parallel()
 	j := Play(t, Story{
 		Cluster:  Cluster{Kind: Notifying, CrowdSize: 2},
-		Program:  Program{Crontab: &Crontab{Lines: []Line{{Job: Job{Child: Child{ID: "line"}, Every: minute, Takes: second}}}}},
+		Program:  Program{Crontab: &Crontab{Lines: []Line{{ID: "line", Every: minute, Takes: second}}}},
 		Replicas: replicasOn("a", "b", "c", "d", "e"),
 		Events: []Event{
 			{After: 10 * second, Action: Join{"f", oldVersion}}, // neither the holder nor the heir

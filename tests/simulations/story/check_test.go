@@ -18,8 +18,8 @@ import (
 var sound = Story{
 	Cluster: Cluster{Kind: InMemory},
 	Program: Program{
-		Workers: []Worker{{Child: Child{ID: "worker", Checkpoint: true, Placement: Placement{Spread: true}}}},
-		Jobs:    []Job{{Child: Child{ID: "job", Placement: Placement{Spread: true}}, Every: minute, Takes: 5 * second}},
+		Workers: []Worker{{ID: "worker", Checkpoint: true, Placement: Placement{Spread: true}}},
+		Jobs:    []Job{{ID: "job", Placement: Placement{Spread: true}, Every: minute, Takes: 5 * second}},
 		Crontab: editedCrontab.Program.Crontab,
 	},
 	Replicas: replicasOn("a"),
@@ -313,7 +313,7 @@ func plantDaemonInExpiry(j *Journal, r *Run) {
 func plantMessages(j *Journal, r *Run, isRecovery ...bool) {
 	j.Story.Program.Messages = true
 	for _, is := range isRecovery {
-		j.Messages = append(j.Messages, &Message{Message: alarm.Message{ID: r.ID, IsRecovery: is}, At: r.To, Process: r.Process})
+		j.Messages = append(j.Messages, &Message{ID: r.ID, IsRecovery: is, At: r.To, Process: r.Process})
 	}
 }
 

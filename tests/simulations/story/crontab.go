@@ -89,7 +89,7 @@ func (p *process) jobsOf(c Crontab, v Version) []jobset.Job {
 		if id == "" {
 			continue
 		}
-		jobs = append(jobs, jobset.Job{Text: line.commandIn(v), Source: c.sourceIn(v, line), Definition: line.commandIn(v), Job: cron.Job{
+		jobs = append(jobs, jobset.Job{Text: line.commandIn(v), Source: c.sourceIn(v, line), Definition: line.commandIn(v),
 			ID:       id,
 			Schedule: fmt.Sprintf("@every %ds", line.Every/time.Second),
 			Drain:    line.Drain,
@@ -103,8 +103,7 @@ func (p *process) jobsOf(c Crontab, v Version) []jobset.Job {
 					return p.work(ctx, line.Child, run, line.Takes, errNoMount)
 				}
 				return p.runJob(ctx, line.Job, run)
-			},
-		}})
+			}})
 	}
 	return jobs
 }

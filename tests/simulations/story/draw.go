@@ -211,7 +211,7 @@ func (d dice) program() Program {
 func (d dice) tenants() Program {
 	var p Program
 	for i := range 15 + d.IntN(8) {
-		w := Worker{Child: Child{ID: fmt.Sprint("tenant", i), Placement: Placement{Spread: true}}}
+		w := Worker{ID: fmt.Sprint("tenant", i), Placement: Placement{Spread: true}}
 		if i < 2 {
 			w = d.worker(w.Child)
 		}

@@ -52,7 +52,7 @@ func DrawAimed(seed uint64) Story {
 
 func (d dice) frequentJob(id string) Job {
 	every := oneOf(d, 5*second, 15*second, 30*second)
-	return Job{Child: Child{ID: id}, Every: every, Takes: oneOf(d, 50*ms, 1*second, every/2, every*4/3), Drain: oneOf[time.Duration](d, 0, -1)}
+	return Job{ID: id, Every: every, Takes: oneOf(d, 50*ms, 1*second, every/2, every*4/3), Drain: oneOf[time.Duration](d, 0, -1)}
 }
 
 // hunt draws the events of an aimed story.

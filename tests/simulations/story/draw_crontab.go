@@ -66,7 +66,7 @@ func (d dice) addLostMount(s *Story) {
 // addLongQueue adds lines that take all slots for over a minute, and a line that waits behind them.
 func (d dice) addLongQueue(c *Crontab) {
 	add := func(id string, takes time.Duration) {
-		c.Lines = append(c.Lines, Line{Job: Job{Child: Child{ID: id, NeedsMount: c.needsMount()}, Every: 2 * minute, Takes: takes}})
+		c.Lines = append(c.Lines, Line{ID: id, NeedsMount: c.needsMount(), Every: 2 * minute, Takes: takes})
 	}
 	for i := range c.MaxRuns {
 		add(fmt.Sprint("long", i), oneOf(d, 70*second, 110*second))
@@ -75,7 +75,7 @@ func (d dice) addLongQueue(c *Crontab) {
 }
 
 func (d dice) line(id string) Line {
-	job := Job{Child: Child{ID: id}, Every: oneOf(d, 15*second, 30*second, 30*second, 1*minute)}
+	job := Job{ID: id, Every: oneOf(d, 15*second, 30*second, 30*second, 1*minute)}
 	job.Takes = oneOf(d, 50*ms, 1*second, job.Every/2, job.Every*3/2)
 	job.Drain = oneOf(d, 0, 0, -1, 45*second)
 	return Line{Job: job, Overlap: d.chance(30), Edited: d.chance(40), Renamed: d.chance(30), Only: oneOf(d, 0, 0, 0, 0, oldVersion, newVersion)}

@@ -66,7 +66,7 @@ func (d dice) placementFor(sick Host) Placement {
 func (d dice) soundProgram(placement Placement) Program {
 	job := func(id string) Job {
 		every := oneOf(d, 15*second, 30*second)
-		return Job{Child: Child{ID: id}, Every: every, Takes: oneOf(d, 50*ms, every/3, every*2/3)}
+		return Job{ID: id, Every: every, Takes: oneOf(d, 50*ms, every/3, every*2/3)}
 	}
 
 	var p Program
@@ -79,7 +79,7 @@ func (d dice) soundProgram(placement Placement) Program {
 	}
 	for i := range oneOf(d, 1, 1, 3, 6) {
 		if d.chance(60) {
-			p.Workers = append(p.Workers, Worker{Child: Child{ID: fmt.Sprint("worker", i), Placement: placement, Checkpoint: d.chance(25)}})
+			p.Workers = append(p.Workers, Worker{ID: fmt.Sprint("worker", i), Placement: placement, Checkpoint: d.chance(25)})
 		} else {
 			p.Jobs = append(p.Jobs, job(fmt.Sprint("job", i)))
 			p.Jobs[len(p.Jobs)-1].Placement = placement

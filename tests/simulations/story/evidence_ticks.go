@@ -53,7 +53,7 @@ func (e *evidence) hasPause(job Job, during Span) bool {
 
 // lineHasPause is hasPause for a line or its crontab.
 func (e *evidence) lineHasPause(line Line, during Span) bool {
-	return e.hasPause(line.Job, during) || e.hasPause(Job{Child: Child{ID: crontabName}}, during)
+	return e.hasPause(line.Job, during) || e.hasPause(Job{ID: crontabName}, during)
 }
 
 // mayBeLost reports whether a process may have saved a tick without starting it, and then have

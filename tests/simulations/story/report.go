@@ -162,14 +162,15 @@ func (j *Journal) lines() []line {
 }
 
 func describeStatus(s highlander.IDStatus) string {
-	text := fmt.Sprintf("%s, holder %q, next %q, %d failures", s.State, shortName(s.Holder.Node), shortName(s.Holder.Next), s.Failures)
+	var text strings.Builder
+	text.WriteString(fmt.Sprintf("%s, holder %q, next %q, %d failures", s.State, shortName(s.Holder.Node), shortName(s.Holder.Next), s.Failures))
 	for _, end := range s.History {
-		text += fmt.Sprintf("; %s %s at %s", shortName(end.Node), end.Reason, clock(end.Time.Sub(epoch)))
+		text.WriteString(fmt.Sprintf("; %s %s at %s", shortName(end.Node), end.Reason, clock(end.Time.Sub(epoch))))
 	}
 	if job, err := cron.DecodeStatus(s.Checkpoint); err == nil {
-		text += "; " + describe(job.Counts)
+		text.WriteString("; " + describe(job.Counts))
 	}
-	return text
+	return text.String()
 }
 
 // String returns the start of the name of its node; nothing for nil.

@@ -18,16 +18,16 @@ func settling() Story {
 		Cluster: Cluster{Kind: InMemory},
 		Program: Program{
 			Workers: []Worker{
-				{Child: Child{ID: "worker"}},
-				{Child: Child{ID: "crasher", Fault: fails}, Backoff: 10 * second},
-				{Child: Child{ID: "homeless", Ineligible: hosts}},
-				{Child: Child{ID: "picky", Fault: Fault{Symptom: Fails, After: second, Hosts: []Host{"a"}}}},
+				{ID: "worker"},
+				{ID: "crasher", Fault: fails, Backoff: 10 * second},
+				{ID: "homeless", Ineligible: hosts},
+				{ID: "picky", Fault: Fault{Symptom: Fails, After: second, Hosts: []Host{"a"}}},
 			},
 			Jobs: []Job{
-				{Child: Child{ID: "job"}, Every: 30 * second, Takes: second},
-				{Child: Child{ID: "failing", Fault: fails}, Every: 30 * second},
+				{ID: "job", Every: 30 * second, Takes: second},
+				{ID: "failing", Fault: fails, Every: 30 * second},
 			},
-			Crontab:  &Crontab{Lines: []Line{{Job: Job{Child: Child{ID: "line"}, Every: 30 * second, Takes: second}}}},
+			Crontab:  &Crontab{Lines: []Line{{ID: "line", Every: 30 * second, Takes: second}}},
 			Account:  &Account{},
 			Messages: true,
 		},

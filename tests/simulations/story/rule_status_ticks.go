@@ -36,7 +36,7 @@ func (c statusRule) checkLostTicks(snapshot Snapshot, statusOf func(id string) s
 func (c statusRule) scheduledIn(s Snapshot, statusOf func(id string) status) (all []scheduled) {
 	for _, job := range c.program.Jobs {
 		all = append(all, scheduled{
-			Line: Line{Job: job}, status: statusOf(job.ID), runs: c.runsBefore(job.ID, s.At),
+			Job: job, status: statusOf(job.ID), runs: c.runsBefore(job.ID, s.At),
 			hasPause: func(during Span) bool { return c.hasPause(job, during) },
 			isCalm:   func(during Span) bool { return c.isCalm(job.ID, during) },
 		})

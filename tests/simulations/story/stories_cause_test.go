@@ -12,7 +12,7 @@ import (
 
 func TestStatusAndMessagesGiveTheCauseOfAnOutage(t *testing.T) {
 	program := mailer
-	program.Jobs = []Job{{Child: Child{ID: "backup"}, Every: 2 * minute, Takes: 110 * second}}
+	program.Jobs = []Job{{ID: "backup", Every: 2 * minute, Takes: 110 * second}}
 	for _, c := range []struct {
 		outage          Action
 		message, status string

@@ -9,7 +9,7 @@ import (
 
 func TestStatusFollowsTheCopiesOfACrontab(t *testing.T) {
 	s := Story{
-		Program:  Program{Crontab: &Crontab{Lines: []Line{{Job: Job{Child: Child{ID: "line"}, Every: 30 * second, Takes: second}, Only: oldVersion}}}},
+		Program:  Program{Crontab: &Crontab{Lines: []Line{{ID: "line", Every: 30 * second, Takes: second, Only: oldVersion}}}},
 		Replicas: replicasOn("a", "b"),
 		Events: []Event{
 			{After: 10 * second, Action: Join{"c", newVersion}}, // neither the holder nor the heir

@@ -12,8 +12,8 @@ import (
 var editedCrontab = Story{
 	Cluster: Cluster{Kind: InMemory},
 	Program: Program{Crontab: &Crontab{Lines: []Line{
-		{Job: Job{Child: Child{ID: "edited"}, Every: 30 * second, Takes: second}, Edited: true},
-		{Job: Job{Child: Child{ID: "added"}, Every: minute, Takes: second}, Only: newVersion},
+		{ID: "edited", Every: 30 * second, Takes: second, Edited: true},
+		{ID: "added", Every: minute, Takes: second, Only: newVersion},
 	}}},
 	Replicas: replicasOn("a", "b", "c"),
 	Events: []Event{
@@ -36,9 +36,9 @@ func TestEditedLineStartsEachTickOnce(t *testing.T) {
 func TestPausesAndRunsFollowAnEdit(t *testing.T) {
 	playOn(t, []Kind{InMemory}, Story{
 		Program: Program{Crontab: &Crontab{Lines: []Line{
-			{Job: Job{Child: Child{ID: "paused"}, Every: minute, Takes: second}, Edited: true},
-			{Job: Job{Child: Child{ID: "slow"}, Every: 30 * second, Takes: 45 * second, Drain: 45 * second}, Edited: true},
-			{Job: Job{Child: Child{ID: "added"}, Every: 15 * second, Takes: second}, Only: newVersion},
+			{ID: "paused", Every: minute, Takes: second, Edited: true},
+			{ID: "slow", Every: 30 * second, Takes: 45 * second, Drain: 45 * second, Edited: true},
+			{ID: "added", Every: 15 * second, Takes: second, Only: newVersion},
 		}}},
 		Replicas: replicasOn("a", "b"),
 		Events: []Event{
@@ -61,9 +61,9 @@ func TestPausesAndRunsFollowAnEdit(t *testing.T) {
 func TestLateRunsStartInOrder(t *testing.T) {
 	playOn(t, []Kind{InMemory}, Story{
 		Program: Program{Crontab: &Crontab{Lines: []Line{
-			{Job: Job{Child: Child{ID: "purge"}, Every: 4 * minute, Takes: second}},
-			{Job: Job{Child: Child{ID: "backup"}, Every: 3 * minute, Takes: 40 * second}},
-			{Job: Job{Child: Child{ID: "often"}, Every: 30 * second, Takes: second}},
+			{ID: "purge", Every: 4 * minute, Takes: second},
+			{ID: "backup", Every: 3 * minute, Takes: 40 * second},
+			{ID: "often", Every: 30 * second, Takes: second},
 		}}},
 		Replicas: replicasOn("a", "b"),
 		Events: []Event{
@@ -81,9 +81,9 @@ func TestLateRunsStartInOrder(t *testing.T) {
 func TestPauseStaysWithItsLineInANewReleaseFolder(t *testing.T) {
 	playOn(t, []Kind{InMemory}, Story{
 		Program: Program{Crontab: &Crontab{Lines: []Line{
-			{Job: Job{Child: Child{ID: "added"}, Every: minute, Takes: second}, Edited: true, Only: newVersion},
-			{Job: Job{Child: Child{ID: "send-invoices"}, Every: minute, Takes: second}, Edited: true},
-			{Job: Job{Child: Child{ID: "backup"}, Every: minute, Takes: second}, Edited: true},
+			{ID: "added", Every: minute, Takes: second, Edited: true, Only: newVersion},
+			{ID: "send-invoices", Every: minute, Takes: second, Edited: true},
+			{ID: "backup", Every: minute, Takes: second, Edited: true},
 		}}},
 		Replicas: replicasOn("a", "b"),
 		Events: []Event{
@@ -101,7 +101,7 @@ func TestPauseStaysWithItsLineInANewReleaseFolder(t *testing.T) {
 
 func TestCrontabLeavesAHostThatHasLostItsMount(t *testing.T) {
 	playOn(t, []Kind{InMemory}, Story{
-		Program:  Program{Crontab: &Crontab{Lines: []Line{{Job: Job{Child: Child{ID: "export", NeedsMount: true}, Every: 15 * second, Takes: second}}}}},
+		Program:  Program{Crontab: &Crontab{Lines: []Line{{ID: "export", NeedsMount: true, Every: 15 * second, Takes: second}}}},
 		Replicas: replicasOn("a", "b"),
 		Events:   []Event{{After: 20 * second, Action: Unmount{"a", 3 * minute}}},
 		Quiet:    minute,
@@ -115,8 +115,8 @@ func TestCrontabLeavesAHostThatHasLostItsMount(t *testing.T) {
 func TestLongOverlappingRunKeepsNoCrontabOnALostMount(t *testing.T) {
 	playOn(t, []Kind{InMemory}, Story{
 		Program: Program{Crontab: &Crontab{Lines: []Line{
-			{Job: Job{Child: Child{ID: "export", NeedsMount: true}, Every: 15 * second, Takes: second}},
-			{Job: Job{Child: Child{ID: "sync", NeedsMount: true}, Every: minute, Takes: 5 * minute}, Overlap: true},
+			{ID: "export", NeedsMount: true, Every: 15 * second, Takes: second},
+			{ID: "sync", NeedsMount: true, Every: minute, Takes: 5 * minute, Overlap: true},
 		}}},
 		Replicas: replicasOn("a", "b"),
 		Events:   []Event{{After: 80 * second, Action: Unmount{"a", 4 * minute}}},
@@ -132,8 +132,8 @@ func TestLongOverlappingRunKeepsNoCrontabOnALostMount(t *testing.T) {
 func TestOverlappingRunOutlastsAMoveBeforeItsNextTick(t *testing.T) {
 	playOn(t, []Kind{InMemory}, Story{
 		Program: Program{Crontab: &Crontab{Lines: []Line{
-			{Job: Job{Child: Child{ID: "export", NeedsMount: true}, Every: 3 * second, Takes: second}},
-			{Job: Job{Child: Child{ID: "sync", NeedsMount: true}, Every: 2 * minute, Takes: 90 * second}, Overlap: true},
+			{ID: "export", NeedsMount: true, Every: 3 * second, Takes: second},
+			{ID: "sync", NeedsMount: true, Every: 2 * minute, Takes: 90 * second, Overlap: true},
 		}}},
 		Replicas: replicasOn("a", "b"),
 		Events:   []Event{{After: 2 * minute, Action: Unmount{"a", 3 * minute}}},
@@ -147,7 +147,7 @@ func TestOverlappingRunOutlastsAMoveBeforeItsNextTick(t *testing.T) {
 
 func TestResetOutlastsADeployAndAKill(t *testing.T) {
 	playOn(t, allKinds, Story{
-		Program:  Program{Messages: true, Jobs: []Job{{Child: Child{ID: "payout", Fault: Fault{Symptom: Fails}}, Every: 60 * minute}}},
+		Program:  Program{Messages: true, Jobs: []Job{{ID: "payout", Fault: Fault{Symptom: Fails}, Every: 60 * minute}}},
 		Replicas: replicasOn("a", "b", "c"),
 		Events: []Event{
 			{After: 10 * second, Action: Request{Verb: Trigger, ID: "payout"}},
@@ -168,9 +168,9 @@ func TestResetOutlastsADeployAndAKill(t *testing.T) {
 func TestRevertedEditKeepsATickThatHasNotStarted(t *testing.T) {
 	playOn(t, []Kind{InMemory}, Story{
 		Program: Program{Crontab: &Crontab{Lines: []Line{
-			{Job: Job{Child: Child{ID: "before"}, Every: 30 * second, Takes: 45 * second, Drain: minute}, Overlap: true, Only: oldVersion},
-			{Job: Job{Child: Child{ID: "after"}, Every: 30 * second, Takes: second}, Only: newVersion},
-			{Job: Job{Child: Child{ID: "often"}, Every: 4 * second, Takes: 50 * ms}},
+			{ID: "before", Every: 30 * second, Takes: 45 * second, Drain: minute, Overlap: true, Only: oldVersion},
+			{ID: "after", Every: 30 * second, Takes: second, Only: newVersion},
+			{ID: "often", Every: 4 * second, Takes: 50 * ms},
 		}}},
 		Replicas: replicasOn("a"),
 		Events: []Event{
@@ -191,8 +191,8 @@ func TestRevertedEditKeepsATickThatHasNotStarted(t *testing.T) {
 func TestRevertedEditMissesAQueuedTick(t *testing.T) {
 	playOn(t, []Kind{InMemory}, Story{
 		Program: Program{Crontab: &Crontab{MaxRuns: 1, Lines: []Line{
-			{Job: Job{Child: Child{ID: "first"}, Every: minute, Takes: 15 * second}, Overlap: true, Edited: true},
-			{Job: Job{Child: Child{ID: "queued"}, Every: minute, Takes: second}, Edited: true},
+			{ID: "first", Every: minute, Takes: 15 * second, Overlap: true, Edited: true},
+			{ID: "queued", Every: minute, Takes: second, Edited: true},
 		}}},
 		Replicas: replicasOn("a"),
 		Events: []Event{
@@ -212,8 +212,8 @@ func TestRevertedEditMissesAQueuedTick(t *testing.T) {
 
 // An edited line with Overlap does not wait for its old run, so the result of that run is stored under the old id.
 func TestRunThatTheDeployOfItsEditInterruptsIsReported(t *testing.T) {
-	line := Line{Job: Job{Child: Child{ID: "sync"}, Every: minute, Takes: 30 * second, Drain: -1}, Overlap: true, Edited: true}
-	other := Line{Job: Job{Child: Child{ID: "other"}, Every: minute, Takes: 10 * second}} // it keeps the old process draining
+	line := Line{ID: "sync", Every: minute, Takes: 30 * second, Drain: -1, Overlap: true, Edited: true}
+	other := Line{ID: "other", Every: minute, Takes: 10 * second} // it keeps the old process draining
 	deploy := Deploy{Version: newVersion, Replicas: 1, Surge: true, MinReady: second}
 	for _, after := range []time.Duration{65 * second, 65700 * ms, 66400 * ms} { // across a round of the reporter
 		s := incidentOf(Program{Crontab: &Crontab{Lines: []Line{line, other}}}, Event{After: after, Action: deploy})
@@ -230,7 +230,7 @@ func TestRunThatTheDeployOfItsEditInterruptsIsReported(t *testing.T) {
 
 // The first edit is reverted before the job has saved it. The third must still wait for the job's run.
 func TestQuickEditsOfARunningLineStartNoSecondRun(t *testing.T) {
-	line := Line{Job: Job{Child: Child{ID: "sync"}, Every: 15 * second, Takes: 20 * second}, Edited: true}
+	line := Line{ID: "sync", Every: 15 * second, Takes: 20 * second, Edited: true}
 	for _, after := range []time.Duration{29650 * ms, 29750 * ms, 29850 * ms} {
 		s := Story{
 			Cluster:  Cluster{Latency: 50 * ms},

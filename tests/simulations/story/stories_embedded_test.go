@@ -14,7 +14,7 @@ var onlyEmbedded = []Kind{Embedded}
 
 // holderIsCutOff has two processes on each machine, so the holder's side has as many as the quorum.
 var holderIsCutOff = Story{
-	Program:  Program{Workers: []Worker{{Child: Child{ID: "worker", StopTime: 4 * second, Checkpoint: true}}}},
+	Program:  Program{Workers: []Worker{{ID: "worker", StopTime: 4 * second, Checkpoint: true}}},
 	Replicas: replicasOn("a"),
 	Events: []Event{
 		{After: 6 * second, Action: Join{"b", oldVersion}},
@@ -63,11 +63,11 @@ func TestEachChangeOfANodeRestartsTheWaitUntilTheLeasesHaveLapsed(t *testing.T) 
 func TestTwoEndsAfterAPowerFailureEachRestartTheWait(t *testing.T) {
 	suite.NeedCI(t)
 	givesUp := func(id string, after time.Duration, notOn ...Host) Worker {
-		return Worker{Child: Child{ID: id, Ineligible: notOn, Fault: Fault{Symptom: Fails, After: after}}, MaxRestarts: -1}
+		return Worker{ID: id, Ineligible: notOn, Fault: Fault{Symptom: Fails, After: after}, MaxRestarts: -1}
 	}
 	s := Story{
 		Program: Program{Workers: []Worker{
-			{Child: Child{ID: "worker", Shutdown: 4 * second, Placement: preferring("c")}},
+			{ID: "worker", Shutdown: 4 * second, Placement: preferring("c")},
 			givesUp("first", 12*second, "b", "c"),
 			givesUp("second", 15*second, "a", "c"),
 		}},
@@ -94,7 +94,7 @@ func TestWithoutQuorumANetsplitRunsTwoChildren(t *testing.T) {
 func afterMessageFromCutOffNode(action Action, quiet time.Duration) Story {
 	return Story{
 		Cluster:  Cluster{NoPorts: true},
-		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker"}}}, Messages: true},
+		Program:  Program{Workers: []Worker{{ID: "worker"}}, Messages: true},
 		Replicas: replicasOn("a", "b", "c"),
 		Events: []Event{
 			{After: 6 * second, Action: Netsplit{"c", 40 * second}},
@@ -124,7 +124,7 @@ func TestNodeThatIsKilledSoonAfterANetsplitLosesItsRecovery(t *testing.T) {
 	})
 }
 
-var frequentJob = Program{Jobs: []Job{{Child: Child{ID: "job", Checkpoint: true}, Every: 10 * second, Takes: second}}}
+var frequentJob = Program{Jobs: []Job{{ID: "job", Checkpoint: true, Every: 10 * second, Takes: second}}}
 
 // powerFailsAfterPause cuts the power in the instant in which the pause is confirmed.
 var powerFailsAfterPause = Story{

@@ -8,7 +8,7 @@ import (
 	"highlander/internal/ops/problems"
 )
 
-var ineligibleOnB = Program{Workers: []Worker{{Child: Child{ID: "worker", Ineligible: []Host{"b"}}}}}
+var ineligibleOnB = Program{Workers: []Worker{{ID: "worker", Ineligible: []Host{"b"}}}}
 
 // mustEndWithTheError checks that the worker has no holder at the end, and that status says why.
 func mustEndWithTheError(t *testing.T, j *Journal) {
@@ -53,7 +53,7 @@ func TestIneligibleReplicaDoesNotHideThatTheOnlyHolderKeepsDying(t *testing.T) {
 
 // The late tick succeeds before b's next round.
 func TestRunThatWasKilledOnTheOnlyEligibleReplicaIsReported(t *testing.T) {
-	job := Job{Child: Child{ID: "job", Ineligible: []Host{"b"}}, Every: 15 * second, Takes: second}
+	job := Job{ID: "job", Ineligible: []Host{"b"}, Every: 15 * second, Takes: second}
 	s := Story{
 		Program:  Program{Jobs: []Job{job}, Messages: true},
 		Replicas: replicasOn("b", "a"),

@@ -11,9 +11,9 @@ import (
 )
 
 func TestLinkOfTheOnlyHostFlapsAndCausesOneMessage(t *testing.T) {
-	hourly := func(id string) Line { return Line{Job: Job{Child: Child{ID: id}, Every: 60 * minute, Takes: second}} }
+	hourly := func(id string) Line { return Line{ID: id, Every: 60 * minute, Takes: second} }
 	for kind, program := range map[problems.Kind]Program{
-		problems.InterruptedOften: {Workers: []Worker{{Child: Child{ID: "mailer"}}}},
+		problems.InterruptedOften: {Workers: []Worker{{ID: "mailer"}}},
 		problems.Interrupted:      {Crontab: &Crontab{Lines: []Line{hourly("backup"), hourly("report")}}},
 	} {
 		program.Messages = true
@@ -46,8 +46,8 @@ func TestCleanHandOverAfterRestartsOfTheServerBlamesNoHost(t *testing.T) {
 // The first messages are about the interruptions. They must not hide the error of the release from --notify.
 func TestBrokenReleaseAfterOutagesIsReportedWithItsError(t *testing.T) {
 	for name, program := range map[string]Program{
-		"crash loop": {Workers: []Worker{{Child: Child{ID: "mailer"}}}},
-		"failed run": {Jobs: []Job{{Child: Child{ID: "report"}, Every: 30 * second, Takes: 28 * second}}},
+		"crash loop": {Workers: []Worker{{ID: "mailer"}}},
+		"failed run": {Jobs: []Job{{ID: "report", Every: 30 * second, Takes: 28 * second}}},
 	} {
 		program.breakVersion(newVersion)
 		outage := Event{After: 25 * second, Action: Refuse{15 * second}}
@@ -64,7 +64,7 @@ func TestBrokenReleaseAfterOutagesIsReportedWithItsError(t *testing.T) {
 }
 
 func TestIDThatWasNeverHeldOutlastsAServerThatRefusesWrites(t *testing.T) {
-	nowhere := Program{Workers: []Worker{{Child: Child{ID: "mailer", Ineligible: hosts}}}}
+	nowhere := Program{Workers: []Worker{{ID: "mailer", Ineligible: hosts}}}
 	besideAnother := Program{Workers: slices.Concat(nowhere.Workers, placedWorker(prefersA).Workers)}
 	full := Event{After: minute, Action: Block{2 * minute, servererr.Full}}
 	for name, s := range map[string]Story{

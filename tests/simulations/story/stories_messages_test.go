@@ -49,7 +49,7 @@ func incidentOf(program Program, events ...Event) Story {
 }
 
 var (
-	mailer        = Program{Workers: []Worker{{Child: Child{ID: "mailer"}}}}
+	mailer        = Program{Workers: []Worker{{ID: "mailer"}}}
 	mendingDeploy = Event{After: 3 * minute, Action: Deploy{Version: newVersion, Replicas: 3, MinReady: 2 * second}}
 )
 
@@ -77,12 +77,12 @@ func TestLastHolderReportsAnOutageOnce(t *testing.T) {
 
 func TestCrashLoopIsReportedOnceAndItsEndAfterTheDeploy(t *testing.T) {
 	fault := Fault{Symptom: Fails, After: 10 * ms, Version: oldVersion}
-	program := Program{Workers: []Worker{{Child: Child{ID: "mailer", Fault: fault}, Backoff: minute}}}
+	program := Program{Workers: []Worker{{ID: "mailer", Fault: fault, Backoff: minute}}}
 	playOn(t, allKinds, incidentOf(program, mendingDeploy), expectOneIncident("mailer", problems.CrashLoop))
 }
 
 func TestNewReplicaReportsTheEndAfterAllOldOnesHaveLeft(t *testing.T) {
-	program := Program{Workers: []Worker{{Child: Child{ID: "mailer", Ineligible: []Host{"a", "b", "c"}}}, {Child: Child{ID: "other"}}}}
+	program := Program{Workers: []Worker{{ID: "mailer", Ineligible: []Host{"a", "b", "c"}}, {ID: "other"}}}
 	s := incidentOf(program,
 		Event{After: 2 * minute, Action: Leave{}},
 		Event{After: minute, Action: Leave{}},
@@ -93,7 +93,7 @@ func TestNewReplicaReportsTheEndAfterAllOldOnesHaveLeft(t *testing.T) {
 }
 
 func TestHungJobIsReportedOnce(t *testing.T) {
-	job := Job{Child: Child{ID: "sync", Fault: Fault{Symptom: Hangs, Version: oldVersion}}, Every: 10 * time.Second, Takes: second}
+	job := Job{ID: "sync", Fault: Fault{Symptom: Hangs, Version: oldVersion}, Every: 10 * time.Second, Takes: second}
 	s := incidentOf(Program{Jobs: []Job{job}}, Event{After: 3 * minute, Action: Deploy{Version: newVersion, Replicas: 3, Surge: true}})
 	playOn(t, allKinds, s, func(t *testing.T, j *Journal) {
 		// The deploy interrupts the run, which is reported like any other interruption.
@@ -103,7 +103,7 @@ func TestHungJobIsReportedOnce(t *testing.T) {
 }
 
 func TestJobThatHangsWithinItsTimeOutIsReportedAsTimedOut(t *testing.T) {
-	job := Job{Child: Child{ID: "sync", Fault: Fault{Symptom: Hangs}}, Every: 10 * second, Takes: second, Timeout: 2 * minute}
+	job := Job{ID: "sync", Fault: Fault{Symptom: Hangs}, Every: 10 * second, Takes: second, Timeout: 2 * minute}
 	s := incidentOf(Program{Jobs: []Job{job}})
 	s.Quiet = 3 * minute
 	playOn(t, allKinds, s, expectMessages("sync: last run failed"))
@@ -142,7 +142,7 @@ func TestOutageMessageSaysWhetherTheWorkMayStillRun(t *testing.T) {
 func TestFailureOfALineOutlastsItsIDs(t *testing.T) {
 	t.Parallel()
 	for _, kind := range allKinds {
-		backup := Job{Child: Child{ID: "backup", Fault: Fault{Symptom: Fails, Version: oldVersion}}, Every: 5 * minute, Takes: second}
+		backup := Job{ID: "backup", Fault: Fault{Symptom: Fails, Version: oldVersion}, Every: 5 * minute, Takes: second}
 		s := incidentOf(Program{Crontab: &Crontab{Lines: []Line{{Job: backup, Edited: true}}}},
 			Event{After: 310 * second, Action: Deploy{Version: newVersion, Replicas: 3, MinReady: 2 * second}},
 			Event{After: minute, Action: Reload{Version: oldVersion}},
@@ -170,7 +170,7 @@ func TestEightFailingLinesCallNotifyTwiceThroughDeploysAndKills(t *testing.T) {
 	crontab := &Crontab{}
 	for i := range 8 {
 		fault := Fault{Symptom: Fails, After: time.Duration(i) * second, Version: oldVersion}
-		crontab.Lines = append(crontab.Lines, Line{Job: Job{Child: Child{ID: fmt.Sprint("job", i), Fault: fault}, Every: minute, Takes: 9 * second}})
+		crontab.Lines = append(crontab.Lines, Line{ID: fmt.Sprint("job", i), Fault: fault, Every: minute, Takes: 9 * second})
 	}
 
 	for _, kind := range allKinds {
@@ -230,14 +230,14 @@ func TestRebootIsSilentAndALongerLossOfTheStandbyIsOneWarning(t *testing.T) {
 
 func TestHostThatStaysOffIsOneWarningForAllPrograms(t *testing.T) {
 	suite.NeedCI(t) // a minute of an embedded cluster is slow to simulate
-	program := Program{Workers: []Worker{{Child: Child{ID: "mailer"}}, {Child: Child{ID: "indexer"}}}}
+	program := Program{Workers: []Worker{{ID: "mailer"}, {ID: "indexer"}}}
 	s := incidentOf(program, Event{After: 10 * second, Action: PowerFailure{map[Host]time.Duration{"a": 11 * minute}}})
 	s.Replicas, s.Quiet = replicasOn("a", "b"), 90*second
 	playOn(t, onlyEmbedded, s, expectWarnings("a, idle: unreachable", "a, idle: recovered from unreachable"))
 }
 
 func TestCrontabThatAStandbyCannotLoadIsOneWarning(t *testing.T) {
-	line := Line{Job: Job{Child: Child{ID: "backup"}, Every: 5 * minute, Takes: second}}
+	line := Line{ID: "backup", Every: 5 * minute, Takes: second}
 	s := incidentOf(Program{Crontab: &Crontab{Lines: []Line{line}}},
 		Event{After: 20 * second, Action: Spoil{Replica: 2}},
 		Event{After: 11 * minute, Action: Reload{Version: oldVersion}},
@@ -259,7 +259,7 @@ func TestFormerReporterSendsNoSecondRecovery(t *testing.T) {
 		j := Play(t, Story{
 			Cluster: Cluster{Kind: Polling, TTL: 12 * second, Latency: ms},
 			Program: Program{
-				Jobs:     []Job{{Child: Child{ID: "job"}, Every: minute, Takes: 40 * second}},
+				Jobs:     []Job{{ID: "job", Every: minute, Takes: 40 * second}},
 				Messages: true,
 			},
 			Replicas: replicasOn("a", "b"),

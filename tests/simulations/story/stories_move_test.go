@@ -18,7 +18,7 @@ func TestMoveToADeadNodeIsRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			playOn(t, servers, Story{
 				Cluster:  Cluster{TTL: minute},
-				Program:  Program{Workers: []Worker{{Child: Child{ID: "worker"}}}},
+				Program:  Program{Workers: []Worker{{ID: "worker"}}},
 				Replicas: replicasOn("a", "b", "c"),
 				Events:   events,
 				Quiet:    3 * minute,
@@ -37,7 +37,7 @@ func TestMoveToADeadNodeIsRefused(t *testing.T) {
 func TestMoveToAHostIgnoresItsDeadNode(t *testing.T) {
 	playOn(t, servers, Story{
 		Cluster:  Cluster{TTL: minute},
-		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker"}}}},
+		Program:  Program{Workers: []Worker{{ID: "worker"}}},
 		Replicas: replicasOn("a", "b", "b"),
 		Events: []Event{
 			{After: 5 * second, Action: Kill{Replica: 2}},
@@ -56,7 +56,7 @@ func TestMoveToAHostIgnoresItsDeadNode(t *testing.T) {
 func TestMoveToADeadRestingNodeLeavesNoGap(t *testing.T) {
 	playOn(t, servers, Story{
 		Cluster:  Cluster{CrowdSize: 2},
-		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker"}}}},
+		Program:  Program{Workers: []Worker{{ID: "worker"}}},
 		Replicas: replicasOn("a", "b", "c", "d"),
 		Events: []Event{
 			{After: 20 * second, Action: Join{"e", oldVersion}},

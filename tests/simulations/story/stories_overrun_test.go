@@ -42,8 +42,8 @@ func TestChildThatIgnoresALostLeaseEndsItsProcess(t *testing.T) {
 func TestOutageEndsNoProcessWhoseChildrenHarmNobody(t *testing.T) {
 	s := Story{
 		Program: Program{
-			Workers: []Worker{{Child: Child{ID: "mailer", StopTime: 4 * second}}},
-			Jobs:    []Job{{Child: Child{ID: "report", IgnoresLoss: true}, Every: 5 * time.Minute, Takes: 2 * time.Minute}},
+			Workers: []Worker{{ID: "mailer", StopTime: 4 * second}},
+			Jobs:    []Job{{ID: "report", IgnoresLoss: true, Every: 5 * time.Minute, Takes: 2 * time.Minute}},
 		},
 		Replicas: replicasOn("a", "b"),
 		Events:   []Event{{After: 310 * second, Action: Refuse{15 * second}}},

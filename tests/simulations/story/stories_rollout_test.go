@@ -13,7 +13,7 @@ import (
 // rolloutOf returns the story of three replicas whose worker has a fault, and is rolled out to each
 // of the versions in turn.
 func rolloutOf(fault Fault, health *highlander.HealthCheck, versions ...Version) Story {
-	worker := Worker{Child: Child{ID: "worker", Fault: fault}, Backoff: 30 * second, Health: health, Revisions: true}
+	worker := Worker{ID: "worker", Fault: fault, Backoff: 30 * second, Health: health, Revisions: true}
 	s := Story{Program: Program{Workers: []Worker{worker}}, Replicas: replicasOn("a", "b", "c"), Quiet: 20 * second}
 	for _, version := range versions {
 		s.Events = append(s.Events, Event{After: 15 * second, Action: Rollout{Version: version, Replicas: 3, Surge: 2, Deadline: 30 * second}})

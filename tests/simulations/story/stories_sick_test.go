@@ -18,11 +18,11 @@ var (
 	shortCuts = Sicken{Host: "a", Link: Flaps, Down: 8 * second, Up: 12 * second}
 	twoCuts   = Sicken{Host: "a", Link: Flaps, Down: 8 * second, Up: 12 * second, Times: 2}
 
-	backups = &Crontab{Lines: []Line{{Job: Job{Child: Child{ID: "backup"}, Every: 30 * second, Takes: 25 * second}}}}
+	backups = &Crontab{Lines: []Line{{ID: "backup", Every: 30 * second, Takes: 25 * second}}}
 )
 
 func placedWorker(p Placement) Program {
-	return Program{Workers: []Worker{{Child: Child{ID: "worker", Placement: p}}}}
+	return Program{Workers: []Worker{{ID: "worker", Placement: p}}}
 }
 
 func sickFrom30s(p Program, sickness Sicken, quiet time.Duration) Story {
@@ -112,7 +112,7 @@ func TestRecoveredHostGetsItsWorkBack(t *testing.T) {
 
 func TestLeasesThatAreLostInOneOutageAreOneLoss(t *testing.T) {
 	p := placedWorker(prefersA)
-	p.Workers = append(p.Workers, Worker{Child: Child{ID: "quick", Placement: prefersA, Shutdown: 3 * second}})
+	p.Workers = append(p.Workers, Worker{ID: "quick", Placement: prefersA, Shutdown: 3 * second})
 	oneCut := Sicken{Host: "a", Link: NoRequests, Down: 10 * second, Times: 1}
 	playOn(t, servers, sickFrom30s(p, oneCut, minute), func(t *testing.T, j *Journal) {
 		expectHosts(t, j, "worker", "aa")
@@ -149,7 +149,7 @@ func TestSickHeirPassesOnAnIDThatItGotDuringItsOutage(t *testing.T) {
 
 func TestSickHostLetsARunEndBeforeItGivesUpTheJob(t *testing.T) {
 	p := placedWorker(prefersA)
-	p.Jobs = []Job{{Child: Child{ID: "job", Placement: prefersA, Shutdown: second}, Every: minute, Takes: 40 * second}}
+	p.Jobs = []Job{{ID: "job", Placement: prefersA, Shutdown: second, Every: minute, Takes: 40 * second}}
 	s := sickFrom30s(p, twoCuts, 80*second)
 	s.Events[0].After = 50 * second
 	playOn(t, servers, s, func(t *testing.T, j *Journal) {
@@ -161,13 +161,13 @@ func TestSickHostLetsARunEndBeforeItGivesUpTheJob(t *testing.T) {
 }
 
 func TestSickHostWorksIfNoOtherCan(t *testing.T) {
-	ineligible := Worker{Child: Child{ID: "worker", Ineligible: []Host{"b"}}}
-	failing := Worker{Child: Child{ID: "worker", Fault: Fault{Symptom: Fails, After: 100 * ms, Hosts: []Host{"b"}}}, Backoff: 10 * second}
+	ineligible := Worker{ID: "worker", Ineligible: []Host{"b"}}
+	failing := Worker{ID: "worker", Fault: Fault{Symptom: Fails, After: 100 * ms, Hosts: []Host{"b"}}, Backoff: 10 * second}
 	for name, worker := range map[string]Worker{"ineligible": ineligible, "failing": failing} {
 		t.Run(name, func(t *testing.T) {
 			// The job makes host "b" join the cluster even if it cannot run the worker, so that "b" witnesses
 			// the cuts of "a".
-			s := sickFrom30s(Program{Workers: []Worker{worker}, Jobs: []Job{{Child: Child{ID: "job"}, Every: minute}}}, twoCuts, 2*minute)
+			s := sickFrom30s(Program{Workers: []Worker{worker}, Jobs: []Job{{ID: "job", Every: minute}}}, twoCuts, 2*minute)
 			s.Replicas = replicasOn("a", "b")
 			playOn(t, servers, s, func(t *testing.T, j *Journal) {
 				if r := last(j.RunsOf("worker")); r.Process.Host != "a" || r.From > last(j.Sickness.Cuts).To+5*second {
@@ -180,12 +180,11 @@ func TestSickHostWorksIfNoOtherCan(t *testing.T) {
 
 func TestSickHostDoesNotGiveAnIDToAHostOnWhichItHasFailed(t *testing.T) {
 	p := placedWorker(prefersA)
-	p.Workers = append(p.Workers, Worker{Backoff: 10 * second, Child: Child{
+	p.Workers = append(p.Workers, Worker{Backoff: 10 * second,
 		ID:        "picky",
 		Shutdown:  second, // with this short time to stop, the child survives the cuts
 		Placement: Placement{Priority: map[Host]int{"b": 1}, Preempt: map[Host]time.Duration{"b": second}},
-		Fault:     Fault{Symptom: Fails, After: 100 * ms, Hosts: []Host{"b"}},
-	}})
+		Fault:     Fault{Symptom: Fails, After: 100 * ms, Hosts: []Host{"b"}}})
 	s := sickFrom30s(p, twoCuts, minute)
 	s.Replicas = replicasOn("a", "b")
 	playOn(t, servers, s, func(t *testing.T, j *Journal) {

@@ -19,8 +19,8 @@ func mustShow(t *testing.T, j *Journal, id string, want problems.Kind) {
 func TestWorkerThatTimesOutAgainAndAgainIsInACrashLoop(t *testing.T) {
 	s := Story{
 		Program: Program{Workers: []Worker{
-			{Child: Child{ID: "slow", Fault: Fault{Symptom: Fails, After: 127 * second}}},
-			{Child: Child{ID: "rare", Fault: Fault{Symptom: Fails, After: 11 * minute}}},
+			{ID: "slow", Fault: Fault{Symptom: Fails, After: 127 * second}},
+			{ID: "rare", Fault: Fault{Symptom: Fails, After: 11 * minute}},
 		}},
 		Replicas: replicasOn("a", "b"),
 		Quiet:    35 * minute,
@@ -34,8 +34,8 @@ func TestWorkerThatTimesOutAgainAndAgainIsInACrashLoop(t *testing.T) {
 func TestHourlyJobThatHangsAfterADeployIsSlow(t *testing.T) {
 	s := Story{
 		Program: Program{Jobs: []Job{
-			{Child: Child{ID: "backup", Fault: Fault{Symptom: Hangs, Version: newVersion}}, Every: 60 * minute, Takes: 4 * second},
-			{Child: Child{ID: "report"}, Every: 60 * minute, Takes: 20 * minute},
+			{ID: "backup", Fault: Fault{Symptom: Hangs, Version: newVersion}, Every: 60 * minute, Takes: 4 * second},
+			{ID: "report", Every: 60 * minute, Takes: 20 * minute},
 		}},
 		Replicas: replicasOn("a", "b"),
 		Events:   []Event{{After: 210 * minute, Action: Deploy{Version: newVersion, Replicas: 2}}},
@@ -50,7 +50,7 @@ func TestHourlyJobThatHangsAfterADeployIsSlow(t *testing.T) {
 func TestHostThatIsShutDownForGoodLeavesNoSpareHost(t *testing.T) {
 	s := Story{
 		Cluster:  Cluster{NoPorts: true},
-		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker"}}}},
+		Program:  Program{Workers: []Worker{{ID: "worker"}}},
 		Replicas: replicasOn("a", "b", "c"),
 		Events:   []Event{{After: 15 * second, Action: Leave{0}}},
 		Quiet:    15 * second,
@@ -63,7 +63,7 @@ func TestHostThatIsShutDownForGoodLeavesNoSpareHost(t *testing.T) {
 }
 
 func TestDispatcherThatOutlastsItsTickKeepsSkipping(t *testing.T) {
-	dispatcher := func(id string) Job { return Job{Child: Child{ID: id}, Every: minute, Takes: minute + 900*ms} }
+	dispatcher := func(id string) Job { return Job{ID: id, Every: minute, Takes: minute + 900*ms} }
 	s := Story{
 		Program:  Program{Crontab: &Crontab{Lines: []Line{{Job: dispatcher("plain")}, {Job: dispatcher("overlapping"), Overlap: true}}}},
 		Replicas: replicasOn("a", "b"),
@@ -77,7 +77,7 @@ func TestDispatcherThatOutlastsItsTickKeepsSkipping(t *testing.T) {
 
 func TestJobBehindLongRunsIsQueuedTooLong(t *testing.T) {
 	line := func(id string, takes time.Duration) Line {
-		return Line{Job: Job{Child: Child{ID: id}, Every: 10 * minute, Takes: takes}}
+		return Line{ID: id, Every: 10 * minute, Takes: takes}
 	}
 	s := Story{
 		Program:  Program{Crontab: &Crontab{MaxRuns: 2, Lines: []Line{line("export", 8*minute), line("sync", 8*minute), line("backup", second)}}},
@@ -89,7 +89,7 @@ func TestJobBehindLongRunsIsQueuedTooLong(t *testing.T) {
 
 func TestQueuedTickThatAPauseDropsIsShownAsMissed(t *testing.T) {
 	line := func(id string, takes time.Duration) Line {
-		return Line{Job: Job{Child: Child{ID: id}, Every: 10 * minute, Takes: takes}}
+		return Line{ID: id, Every: 10 * minute, Takes: takes}
 	}
 	for _, wait := range []time.Duration{lateAfter / 2, 20 * second} {
 		s := Story{

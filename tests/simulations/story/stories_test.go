@@ -93,7 +93,7 @@ func countHeld(j *Journal) int {
 func sixJobs(placement Placement) Story {
 	s := Story{Replicas: replicasOn("a"), Events: []Event{{After: 125 * second, Action: Join{"b", oldVersion}}}, Quiet: 110 * second}
 	for i, takes := range []time.Duration{90 * second, 90 * second, 90 * second, 90 * second, second, second} {
-		s.Program.Jobs = append(s.Program.Jobs, Job{Child: Child{ID: fmt.Sprint("job", i), Placement: placement}, Every: 2 * minute, Takes: takes})
+		s.Program.Jobs = append(s.Program.Jobs, Job{ID: fmt.Sprint("job", i), Placement: placement, Every: 2 * minute, Takes: takes})
 	}
 	return s
 }
@@ -122,7 +122,7 @@ func TestTickRunsLateAfterAHang(t *testing.T) {
 	for _, length := range []time.Duration{7 * second, 15 * second} {
 		t.Run(length.String(), func(t *testing.T) {
 			playOn(t, servers, Story{
-				Program:  Program{Jobs: []Job{{Child: Child{ID: "job"}, Every: minute, Takes: second}}},
+				Program:  Program{Jobs: []Job{{ID: "job", Every: minute, Takes: second}}},
 				Replicas: replicasOn("a", "b"),
 				Events:   []Event{{Aim: Aim{minute, -100 * ms}, Action: Hang{length}}},
 				Quiet:    30 * second,
@@ -135,7 +135,7 @@ func TestTickRunsLateAfterAHang(t *testing.T) {
 
 func TestSuccessDuringAnOutageIsRecordedAndNotRerun(t *testing.T) {
 	playOn(t, servers, Story{
-		Program:  Program{Jobs: []Job{{Child: Child{ID: "job"}, Every: minute, Takes: 3 * second, Rerun: true}}},
+		Program:  Program{Jobs: []Job{{ID: "job", Every: minute, Takes: 3 * second, Rerun: true}}},
 		Replicas: replicasOn("a", "b"),
 		Events:   []Event{{After: 61 * second, Action: Refuse{15 * second}}},
 		Quiet:    30 * second,
@@ -178,7 +178,7 @@ func outages() (events []Event) {
 
 func TestPreferredNodeRegainsItsIDAfterOutages(t *testing.T) {
 	playOn(t, servers, Story{
-		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker", Placement: Placement{Priority: map[Host]int{"a": 10}}}}}},
+		Program:  Program{Workers: []Worker{{ID: "worker", Placement: Placement{Priority: map[Host]int{"a": 10}}}}},
 		Replicas: replicasOn("a"),
 		Events:   append([]Event{{After: 5 * second, Action: Join{"b", oldVersion}}, {Action: Join{"c", oldVersion}}}, outages()...),
 		Quiet:    30 * second,
@@ -191,7 +191,7 @@ func TestOutagesDoNotDelayAFailBack(t *testing.T) {
 	placement := Placement{Priority: map[Host]int{"a": 10}, Preempt: map[Host]time.Duration{"a": 5 * second}}
 	events := append([]Event{{After: 5 * second, Action: Join{"b", oldVersion}}}, outages()...)
 	playOn(t, servers, Story{
-		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker", Placement: placement}}}},
+		Program:  Program{Workers: []Worker{{ID: "worker", Placement: placement}}},
 		Replicas: replicasOn("a"),
 		Events:   append(events, Event{After: 30 * second, Action: Deploy{Version: newVersion, Replicas: 1}}),
 		Quiet:    10 * second,
@@ -263,7 +263,7 @@ func TestJobKeepsItsOwnCheckpointAfterAKill(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			playOn(t, withEmbedded(), Story{
-				Program:  Program{Jobs: []Job{{Child: Child{ID: "job", Checkpoint: true}, Every: 30 * second, Takes: 5 * second}}},
+				Program:  Program{Jobs: []Job{{ID: "job", Checkpoint: true, Every: 30 * second, Takes: 5 * second}}},
 				Replicas: replicasOn("a"),
 				Events:   events,
 				Quiet:    70 * second,
@@ -282,7 +282,7 @@ func TestJobKeepsItsOwnCheckpointAfterAKill(t *testing.T) {
 func TestJobLeavesTheHostOnWhichItFails(t *testing.T) {
 	fault := Fault{Symptom: Fails, After: second, Hosts: []Host{"a"}}
 	playOn(t, withEmbedded(), Story{
-		Program:  Program{Jobs: []Job{{Child: Child{ID: "job", Fault: fault}, Every: 15 * second, Takes: second}}},
+		Program:  Program{Jobs: []Job{{ID: "job", Fault: fault, Every: 15 * second, Takes: second}}},
 		Replicas: replicasOn("a"),
 		Events:   []Event{{After: 5 * second, Action: Join{"b", oldVersion}}},
 		Quiet:    90 * second,
@@ -300,7 +300,7 @@ func TestDailyJobStaysAwayFromAPreferredHostForSeveralTicks(t *testing.T) {
 	fault := Fault{Symptom: Fails, After: second, Hosts: []Host{"a"}}
 	placement := Placement{Priority: map[Host]int{"a": 1}, Preempt: map[Host]time.Duration{"a": 30 * second}}
 	playOn(t, []Kind{InMemory}, Story{
-		Program:  Program{Jobs: []Job{{Child: Child{ID: "job", Placement: placement, Fault: fault}, Every: day, Takes: second}}},
+		Program:  Program{Jobs: []Job{{ID: "job", Placement: placement, Fault: fault, Every: day, Takes: second}}},
 		Replicas: replicasOn("a", "b"),
 		Quiet:    8*day + minute,
 	}, func(t *testing.T, j *Journal) {
@@ -312,7 +312,7 @@ func TestOtherReplicaOfABadHostGetsOneTick(t *testing.T) {
 	fault := Fault{Symptom: Fails, After: second, Hosts: []Host{"a"}}
 	placement := Placement{Priority: map[Host]int{"a": 1}}
 	playOn(t, servers, Story{
-		Program:  Program{Jobs: []Job{{Child: Child{ID: "job", Placement: placement, Fault: fault}, Every: 15 * second, Takes: second}}},
+		Program:  Program{Jobs: []Job{{ID: "job", Placement: placement, Fault: fault, Every: 15 * second, Takes: second}}},
 		Replicas: replicasOn("a", "a"),
 		Events:   []Event{{After: 5 * second, Action: Join{"b", oldVersion}}},
 		Quiet:    90 * second,
@@ -326,7 +326,7 @@ func TestOtherReplicaOfABadHostGetsOneTick(t *testing.T) {
 func TestSlowCrashLoopMovesToAGoodHost(t *testing.T) {
 	fault := Fault{Symptom: Fails, After: 2 * second, Hosts: []Host{"a"}}
 	playOn(t, withEmbedded(), Story{
-		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker", Fault: fault}}}},
+		Program:  Program{Workers: []Worker{{ID: "worker", Fault: fault}}},
 		Replicas: replicasOn("a"),
 		Events:   []Event{{After: 5 * second, Action: Join{"b", oldVersion}}},
 		Quiet:    15 * second,
@@ -340,7 +340,7 @@ func TestSlowCrashLoopMovesToAGoodHost(t *testing.T) {
 
 func TestCleanExitsAreNoFailuresInARow(t *testing.T) {
 	playOn(t, withEmbedded(), Story{
-		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker", Fault: Fault{Symptom: Exits, After: 2 * second}}, Backoff: 30 * second}}},
+		Program:  Program{Workers: []Worker{{ID: "worker", Fault: Fault{Symptom: Exits, After: 2 * second}, Backoff: 30 * second}}},
 		Replicas: replicasOn("a", "b"),
 		Quiet:    65 * second, // an embedded cluster forms in 4 s
 	}, func(t *testing.T, j *Journal) {
@@ -355,7 +355,7 @@ func TestGoodOldReplicaOutlastsTwoFailingNewOnes(t *testing.T) {
 		t.Run(string(symptom), func(t *testing.T) {
 			fault := Fault{Symptom: symptom, After: second, Version: newVersion}
 			playOn(t, withEmbedded(), Story{
-				Program:  Program{Workers: []Worker{{Child: Child{ID: "worker", Placement: Placement{Newest: true}, Fault: fault}}}},
+				Program:  Program{Workers: []Worker{{ID: "worker", Placement: Placement{Newest: true}, Fault: fault}}},
 				Replicas: replicasOn("a"),
 				Events: []Event{
 					{After: 5 * second, Action: Join{"b", oldVersion}},
@@ -379,7 +379,7 @@ func TestGoodOldReplicaOutlastsTwoFailingNewOnes(t *testing.T) {
 func TestOnlyTheNextNodePreempts(t *testing.T) {
 	placement := Placement{Priority: map[Host]int{"b": 10, "c": 5}, Preempt: map[Host]time.Duration{"c": 5 * second}}
 	playOn(t, withEmbedded(), Story{
-		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker", Placement: placement}}}},
+		Program:  Program{Workers: []Worker{{ID: "worker", Placement: placement}}},
 		Replicas: replicasOn("a"),
 		Events: []Event{
 			{After: 5 * second, Action: Join{"b", oldVersion}},
@@ -396,7 +396,7 @@ func TestOnlyTheNextNodePreempts(t *testing.T) {
 }
 
 func TestUnhealthyRunsAddUpToABackoff(t *testing.T) {
-	worker := Worker{Child: Child{ID: "worker", Fault: Fault{Symptom: FailsCheck}}, Backoff: 30 * second, Health: &highlander.HealthCheck{}}
+	worker := Worker{ID: "worker", Fault: Fault{Symptom: FailsCheck}, Backoff: 30 * second, Health: &highlander.HealthCheck{}}
 	playOn(t, allKinds, Story{
 		Program:  Program{Workers: []Worker{worker}},
 		Replicas: replicasOn("a"),
@@ -419,7 +419,7 @@ func TestFailingNewReplicasPreemptOnlyEveryTenMinutes(t *testing.T) {
 	placement := Placement{Newest: true, Preempt: map[Host]time.Duration{"b": 30 * second, "c": 30 * second}}
 	fault := Fault{Symptom: Fails, After: second, Version: newVersion}
 	playOn(t, []Kind{InMemory}, Story{
-		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker", Placement: placement, Fault: fault}}}},
+		Program:  Program{Workers: []Worker{{ID: "worker", Placement: placement, Fault: fault}}},
 		Replicas: replicasOn("a"),
 		Events:   []Event{{After: 5 * second, Action: Join{"b", newVersion}}, {After: 5 * second, Action: Join{"c", newVersion}}},
 		Quiet:    time.Hour,
@@ -436,7 +436,7 @@ func TestFailingNewReplicasPreemptOnlyEveryTenMinutes(t *testing.T) {
 func TestOutageBeginsRightAfterAHandOver(t *testing.T) {
 	playOn(t, []Kind{Notifying}, Story{
 		Cluster:  Cluster{TTL: 12 * second, Latency: 5 * ms},
-		Program:  Program{Workers: []Worker{{Child: Child{ID: "worker", StopTime: second}}}},
+		Program:  Program{Workers: []Worker{{ID: "worker", StopTime: second}}},
 		Replicas: replicasOn("a"),
 		Events: []Event{
 			{After: 5 * second, Action: Join{"b", oldVersion}},

@@ -12,8 +12,8 @@ import (
 var brokenTree = Story{
 	Cluster: Cluster{Kind: InMemory},
 	Program: Program{Workers: []Worker{{
-		Child: Child{ID: "pipeline", Fault: Fault{Symptom: Fails, After: 20 * second, Hosts: []Host{"a"}}},
-		Tree:  []highlander.Strategy{highlander.OneForOne, highlander.RestForOne, highlander.OneForAll},
+		ID: "pipeline", Fault: Fault{Symptom: Fails, After: 20 * second, Hosts: []Host{"a"}},
+		Tree: []highlander.Strategy{highlander.OneForOne, highlander.RestForOne, highlander.OneForAll},
 	}}},
 	Replicas: replicasOn("a"),
 	Events:   []Event{{After: 5 * second, Action: Join{"b", oldVersion}}, {After: 60 * second, Action: Join{"c", oldVersion}}},

@@ -29,7 +29,7 @@ func TestTestsRaiseNoVersionOfAUser(t *testing.T) {
 	suite.Must(t, err)
 	t.Setenv("GOWORK", "off")
 
-	for _, dir := range strings.Fields(librariesInMakefile.FindStringSubmatch(readFile(t, filepath.Join(root, "Makefile")))[1]) {
+	for dir := range strings.FieldsSeq(librariesInMakefile.FindStringSubmatch(readFile(t, filepath.Join(root, "Makefile")))[1]) {
 		library := openLibrary(t, root, dir)
 		imported, inherited := library.importedModules(), library.inheritedVersions()
 		for _, line := range requirementLine.FindAllStringSubmatch(readFile(t, library.modFile), -1) {

@@ -12,7 +12,6 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/cronhost"
 	"highlander/cmd/highlander/internal/guard"
-	"highlander/internal/crontab/jobset"
 )
 
 func TestJobOfAnotherUserInheritsNoSecrets(t *testing.T) {
@@ -20,7 +19,7 @@ func TestJobOfAnotherUserInheritsNoSecrets(t *testing.T) {
 		t.Setenv(name, "x")
 	}
 	for uid, want := range map[int]string{os.Geteuid(): "HIGHLANDER_CLUSTER PGPASSWORD LC_TIME OWN", os.Geteuid() + 1: "LC_TIME OWN"} {
-		job := cronhost.Job{Job: jobset.Job{Env: []string{"OWN=x"}}, Command: guard.Command{User: &guard.User{UID: uint32(uid)}}}
+		job := cronhost.Job{Env: []string{"OWN=x"}, Command: guard.Command{User: &guard.User{UID: uint32(uid)}}}
 		env := jobEnviron(job, highlander.LeaseInfo{}, time.Now())
 		got := slices.DeleteFunc([]string{"HIGHLANDER_CLUSTER", "PGPASSWORD", "LC_TIME", "OWN"}, func(name string) bool { return !slices.Contains(env, name+"=x") })
 		if strings.Join(got, " ") != want {

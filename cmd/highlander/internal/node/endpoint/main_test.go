@@ -91,7 +91,7 @@ func newNamespace(t *testing.T, serviceSpec, rules string) *namespace {
 
 func connect(t *testing.T, token string) kubeapi.Server {
 	t.Helper()
-	httpClient, err := rest.HTTPClientFor(&rest.Config{BearerToken: token, TLSClientConfig: rest.TLSClientConfig{Insecure: true}})
+	httpClient, err := rest.HTTPClientFor(&rest.Config{BearerToken: token, Insecure: true})
 	must(t, err)
 	return kubeapi.Server{URL: &url.URL{Scheme: "https", Host: server.Addr}, Client: httpClient}
 }

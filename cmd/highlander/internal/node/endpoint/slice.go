@@ -122,14 +122,12 @@ func newSlice(svc service, family family, ports []port, e endpoint) endpointSlic
 	}
 
 	return endpointSlice{
-		ObjectMeta: meta.ObjectMeta{
-			Name:            svc.Name + "-highlander-" + strings.ToLower(string(family)),
-			Labels:          labels,
-			OwnerReferences: []meta.OwnerReference{{APIVersion: "v1", Kind: "Service", Name: svc.Name, UID: svc.UID}},
-		},
-		AddressType: family,
-		Endpoints:   []endpoint{e},
-		Ports:       ports,
+		Name:            svc.Name + "-highlander-" + strings.ToLower(string(family)),
+		Labels:          labels,
+		OwnerReferences: []meta.OwnerReference{{APIVersion: "v1", Kind: "Service", Name: svc.Name, UID: svc.UID}},
+		AddressType:     family,
+		Endpoints:       []endpoint{e},
+		Ports:           ports,
 	}
 }
 
