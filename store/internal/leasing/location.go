@@ -34,39 +34,49 @@ const (
 )
 
 // noteSnapshot records the server of a snapshot. ownBeat is the Beat of this node's latest renewal on that server,
-// and newestBeat that of any node.
+// and newestBeat is the Beat of any node's latest renewal there.
 func (l *location) noteSnapshot(server string, ownBeat, newestBeat uint64, clock clock) arrival {
-	isSwitch := l.isMoving && l.switchAt == 0
-	l.isMoving = l.switchAt != 0
+	hasSwitched := l.endMove(server, clock.now)
 	if server == l.server {
 		return sameServer
 	}
 
-	// A reconnect has reached another server before the move was complete. Withdraw the announcement, or the
-	// nodes on the new server would think that this node is leaving them.
-	if l.isMoving {
-		l.isMoving, l.switchAt = false, clock.now
-	}
+	hadServer := l.server != ""
+	isBack := hadServer && server != "" && server == l.left
+	isEarlyReconnect := hadServer && !hasSwitched && clock.now.Sub(l.arrivedAt) < staleTime
 
-	// If a stale name may have led here, the server that the node comes from is no former primary, and the node
-	// must stay free to go there again.
-	isBack := server == l.left && server != "" && l.server != ""
-	isEarly := l.server != "" && !isSwitch && clock.now.Sub(l.arrivedAt) < staleTime
-	settledAt := clock.timeOfDayAt(l.arrivedAt.Add(watchPause)) // an earlier Beat may be from before that move
-	isOlder := func(beat uint64) bool { return int64(beat) < settledAt.UnixMilli() }
-	if isBack || isEarly && isOlder(newestBeat) {
+	// Replication brings a real primary the renewals that were sent since this node's last arrival. A Beat within
+	// watchPause of that arrival proves nothing, because it may have been sent before the arrival.
+	settledAt := clock.timeOfDayAt(l.arrivedAt.Add(watchPause)).UnixMilli()
+	lacksOwnRenewals, lacksAllRenewals := int64(ownBeat) < settledAt, int64(newestBeat) < settledAt
+
+	// If a stale name may have led here, the previous server may still be the primary. Do not record it as
+	// replaced, so that the node is free to return.
+	if mayBeStale := isBack || isEarlyReconnect && lacksAllRenewals; mayBeStale {
 		l.doubtUntil = clock.now.Add(failOverTime)
 	} else {
 		l.left = l.server
 	}
-
-	// After a real switch back, replication has brought the renewals that the node has sent meanwhile.
-	found := otherServer
-	if isBack && isEarly && isOlder(ownBeat) {
-		found = formerPrimary
-	}
 	l.server, l.arrivedAt, l.strayedAt = server, clock.now, 0
-	return found
+
+	if isBack && isEarlyReconnect && lacksOwnRenewals {
+		return formerPrimary
+	}
+	return otherServer
+}
+
+// endMove ends the move, if any, unless the node is still waiting on its present server for the switch. It reports
+// whether the snapshot follows a switch. Any other snapshot comes from a reconnect.
+func (l *location) endMove(server string, now Instant) (hasSwitched bool) {
+	isSwitchPending := l.switchAt != 0
+	hasSwitched = l.isMoving && !isSwitchPending
+	l.isMoving = isSwitchPending
+	if isSwitchPending && server != l.server {
+		// A reconnect has reached another server first. Withdraw the announcement, or the nodes on that server
+		// would think that this node is leaving them. The switch then has no announcement to wait for.
+		l.isMoving, l.switchAt = false, now
+	}
+	return hasSwitched
 }
 
 // mayMoveTo records that a probe has found another writable server, and reports whether the node may move
