@@ -180,3 +180,25 @@ func TestWhenARoundHasShownAllNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestWhenANodeMayStart(t *testing.T) {
+	expectsThree, local, unknownPort := Config{Expect: 3}, Config{local: true, aloneAfter: -1}, Config{aloneAfter: -1}
+	for name, test := range map[string]struct {
+		cfg   Config
+		found findings
+		want  bool
+	}{
+		"only nodes that are starting":  {Config{}, findings{mostHosts: 3}, false},
+		"a running peer":                {Config{}, findings{hasRunningPeer: true}, true},
+		"the end of the search":         {Config{}, findings{isSearchOver: true}, true},
+		"all expected hosts":            {expectsThree, findings{mostHosts: 3}, true},
+		"too few hosts":                 {expectsThree, findings{mostHosts: 2, hasRunningPeer: true, isSearchOver: true}, false},
+		"a locked folder":               {expectsThree, findings{mostHosts: 3, awaitsFolderOwner: true}, false},
+		"a locked folder, local":        {local, findings{isSearchOver: true, awaitsFolderOwner: true}, false},
+		"a locked folder, unknown port": {unknownPort, findings{isSearchOver: true, awaitsFolderOwner: true}, true},
+	} {
+		if got := test.cfg.mayStart(test.found); got != test.want {
+			t.Errorf("%s: %v, want %v", name, got, test.want)
+		}
+	}
+}
