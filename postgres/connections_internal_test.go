@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"highlander/internal/connect/redial"
 )
 
 type unusedConn struct{ conn }
@@ -13,7 +15,7 @@ func (unusedConn) close() {}
 
 func TestWatchTakesOverTheLoginOfTheSpareConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cs := newConnections(func(context.Context) (conn, error) {
+		cs := newConnections(func(context.Context, redial.LoginOptions) (conn, error) {
 			time.Sleep(2 * time.Second)
 			return unusedConn{}, nil
 		}, 12*time.Second)

@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"highlander/internal/base/retry"
+	"highlander/internal/connect/redial"
 )
 
 // When a process is killed, the kernel closes its connections, and the server notices
@@ -182,7 +183,7 @@ func (e noProofError) Error() string { return string(e) }
 
 // connectToAwait opens the connection on which a node waits for deaths.
 func (c *connector) connectToAwait(ctx context.Context) (conn, error) {
-	conn, err := c.connect(ctx)
+	conn, err := c.connect(ctx, redial.LoginOptions{})
 	if err != nil {
 		return nil, err
 	}

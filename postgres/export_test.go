@@ -48,8 +48,8 @@ func observeQueries(s store.Store, observe func(sql string, result []byte)) *sou
 	source.main.closeIdle()
 	source.conns.spare.closeIdle()
 	source.conns.primary.Close()
-	source.conns.primary = redial.NewPrimary(func(ctx context.Context) (conn, error) {
-		c, err := s.(*postgresStore).connector.connect(ctx)
+	source.conns.primary = redial.NewPrimary(func(ctx context.Context, opts redial.LoginOptions) (conn, error) {
+		c, err := s.(*postgresStore).connector.connect(ctx, opts)
 		return observedConn{c, observe}, err
 	}, conn.close)
 	return source

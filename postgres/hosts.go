@@ -41,11 +41,11 @@ func copyForHost(c *pgx.ConnConfig, host string, port uint16) *pgx.ConnConfig {
 
 // connectToAny returns the first connection that one of the hosts accepts, or an error once each
 // has failed. While one host is silent the others are tried again, as a standby may be promoted.
-func (c *connector) connectToAny(ctx context.Context, hosts []*pgx.ConnConfig) (*pgxConn, error) {
+func (c *connector) connectToAny(ctx context.Context, hosts []*pgx.ConnConfig, onQueued func()) (*pgxConn, error) {
 	conn, errs := redial.Race[*pgxConn]{
 		Hosts:    len(hosts),
 		Interval: redial.Stagger(len(hosts)),
-		Try:      func(ctx context.Context, i int) (*pgxConn, error) { return c.connectToHost(ctx, hosts[i]) },
+		Try:      func(ctx context.Context, i int) (*pgxConn, error) { return c.connectToHost(ctx, hosts[i], onQueued) },
 		MayRetry: mayRetry,
 		Discard:  (*pgxConn).close,
 	}.Run(ctx)

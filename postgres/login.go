@@ -40,19 +40,19 @@ var errNoCancel = errors.New("a statement is not cancelled")
 type connecting struct{}
 
 // connectToHost connects to one host, and follows its name if that moves.
-func (c *connector) connectToHost(ctx context.Context, host *pgx.ConnConfig) (*pgxConn, error) {
+func (c *connector) connectToHost(ctx context.Context, host *pgx.ConnConfig, onQueued func()) (*pgxConn, error) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	return redial.HedgeLogin(ctx, &running, func(ctx context.Context, progress *redial.Progress) (*pgxConn, error) {
-		return c.login(ctx, host.Copy(), progress)
+		return c.login(ctx, host.Copy(), progress, onQueued)
 	}, (*pgxConn).close)
 }
 
 // login is one attempt of connectToHost. It changes config.
-func (c *connector) login(ctx context.Context, config *pgx.ConnConfig, progress *redial.Progress) (_ *pgxConn, err error) {
+func (c *connector) login(ctx context.Context, config *pgx.ConnConfig, progress *redial.Progress, onQueued func()) (_ *pgxConn, err error) {
 	conn := &pgxConn{ttl: c.ttl}
 	adjust(config)
-	reportProgress(config, progress)
+	reportProgress(config, progress, onQueued)
 	config.OnNotification = conn.receive
 
 	var socket net.Conn
@@ -89,8 +89,8 @@ func (c *connector) login(ctx context.Context, config *pgx.ConnConfig, progress 
 	return conn, nil
 }
 
-// reportProgress has pgx report the steps of a login to one host.
-func reportProgress(config *pgx.ConnConfig, progress *redial.Progress) {
+// reportProgress has pgx report the steps of a login to one host. For onQueued, see [redial.Progress.Admitted].
+func reportProgress(config *pgx.ConnConfig, progress *redial.Progress, onQueued func()) {
 	var connectedAt time.Time
 	var reportConnected func(patience time.Duration)
 	name, lookup, dial, validate := config.Host, config.LookupFunc, config.DialFunc, config.ValidateConnect
@@ -139,7 +139,7 @@ func reportProgress(config *pgx.ConnConfig, progress *redial.Progress) {
 	}
 
 	config.ValidateConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
-		progress.Admitted(max(statementPatience, slowLoginFactor*time.Since(connectedAt)))
+		progress.Admitted(max(statementPatience, slowLoginFactor*time.Since(connectedAt)), onQueued)
 		return validate(ctx, conn)
 	}
 }

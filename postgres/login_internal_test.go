@@ -33,7 +33,7 @@ func countLogins(t *testing.T, greeting string, authentication time.Duration) in
 			return ctx.Err()
 		}
 		config.BuildFrontend = pgproto3.NewFrontend
-		reportProgress(&config, progress)
+		reportProgress(&config, progress, nil)
 
 		conn, err := config.DialFunc(ctx, "unix", "socket")
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"highlander/internal/connect/redial"
 	"highlander/internal/test/suite"
 )
 
@@ -24,7 +25,7 @@ func TestConnectionIsNotClosedUnderACallThatWasGivenUp(t *testing.T) {
 	db := sql.OpenDB(idleConnector{})
 	defer func() { suite.Must(t, db.Close()) }()
 	pool := newSQLPool(db, time.Minute)
-	c, err := pool.open(t.Context())
+	c, err := pool.open(t.Context(), redial.LoginOptions{})
 	suite.Must(t, err)
 
 	ctx, giveUp := context.WithCancel(t.Context())

@@ -55,7 +55,7 @@ func (s *redisStore) Probe(ctx context.Context, moveTo func(hooks.Answer) bool) 
 	return s.subscriptions.Probe(ctx, func(sub *subscription) (bool, error) {
 		if sub.pool.isProgramClient() { // all its idle connections lead to the former primary
 			sub.pool.isMixed.Store(true)
-			sub.pool.closeOutdated(ctx, s.hash)
+			sub.pool.closeOutdated(ctx, s.hash, false)
 		}
 		return true, nil
 	})

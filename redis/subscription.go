@@ -34,7 +34,7 @@ type subscription struct {
 }
 
 // login finds the primary and subscribes there. It fails if the primary changes meanwhile.
-func (s *redisStore) login(ctx context.Context) (*subscription, error) {
+func (s *redisStore) login(ctx context.Context, opts redial.LoginOptions) (*subscription, error) {
 	primary, err := s.source.connect(ctx)
 	if err != nil {
 		return nil, err
@@ -47,24 +47,24 @@ func (s *redisStore) login(ctx context.Context) (*subscription, error) {
 
 	var subscribed atomic.Int32
 	sub, err := redial.HedgeLogin(ctx, &running, func(ctx context.Context, progress *redial.Progress) (*subscription, error) {
-		return s.tryLogin(ctx, primary, progress, &subscribed)
+		return s.tryLogin(ctx, primary, opts.NeedsNewConn, progress, &subscribed)
 	}, s.unsubscribe)
 	if primary.isProgramClient() { // it cannot be replaced
 		primary.silent.Store(isTimeout(err))
 	}
 	if err == nil {
-		primary.closeOutdated(ctx, s.hash)
+		primary.closeOutdated(ctx, s.hash, opts.NeedsNewConn)
 	}
 	return sub, err
 }
 
-func (s *redisStore) tryLogin(ctx context.Context, primary *pool, progress *redial.Progress, subscribed *atomic.Int32) (*subscription, error) {
+func (s *redisStore) tryLogin(ctx context.Context, primary *pool, needsNew bool, progress *redial.Progress, subscribed *atomic.Int32) (*subscription, error) {
 	if progress.Attempt > 0 {
 		primary.silent.Store(true)
 	}
 	progress.Waiting(primary.timeout + loginPatience) // the dialer of a program reports nothing
 
-	sub := &subscription{pool: s.source.poolFor(primary, redial.NeedsNewConn(ctx)), channel: s.channel, received: make(chan any, maxBacklog)}
+	sub := &subscription{pool: s.source.poolFor(primary, needsNew), channel: s.channel, received: make(chan any, maxBacklog)}
 	sub.life, sub.end = context.WithCancelCause(withDialReport(context.Background(), func(conn net.Conn, lookup redial.Lookup) {
 		progress.Connected(conn.RemoteAddr().String(), lookup, loginPatience)
 		context.AfterFunc(sub.life, func() { _ = conn.Close() }) // go-redis cannot interrupt a login

@@ -128,7 +128,7 @@ func TestRestingNodeIsPatientAfterARefusal(t *testing.T) {
 		var running sync.WaitGroup
 		var attempts atomic.Int32
 		_, _ = redial.HedgeLogin(ctx, &running, func(ctx context.Context, p *redial.Progress) (int, error) {
-			if p.Admitted(time.Second); attempts.Add(1) == 1 {
+			if p.Admitted(time.Second, nil); attempts.Add(1) == 1 {
 				<-ctx.Done()
 			}
 			return 0, errDown

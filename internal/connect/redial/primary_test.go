@@ -29,12 +29,18 @@ type scene struct {
 	closed []string
 }
 
-func play(t *testing.T, login func(context.Context) (string, error), test func(*scene)) {
+type loginFunc = func(context.Context, redial.LoginOptions) (string, error)
+
+func (o outcome) loginWith(ctx context.Context, _ redial.LoginOptions) (string, error) {
+	return o.login(ctx)
+}
+
+func play(t *testing.T, login loginFunc, test func(*scene)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &scene{t: t, ctx: hooks.WithRole(t.Context(), func() hooks.Role { return hooks.Holding }), start: time.Now()}
-		s.Primary = redial.NewPrimary(func(ctx context.Context) (string, error) {
+		s.Primary = redial.NewPrimary(func(ctx context.Context, opts redial.LoginOptions) (string, error) {
 			s.locked(func() { s.logins++ })
-			return login(ctx)
+			return login(ctx, opts)
 		}, func(conn string) { s.locked(func() { s.closed = append(s.closed, conn) }) })
 		defer s.Close()
 		test(s)
@@ -79,12 +85,12 @@ func (s *scene) wantClosed(want ...string) {
 }
 
 // queue simulates a pooler that accepts each login, but has no server connection for it until free is done.
-func queue(free context.Context) func(context.Context) (string, error) {
-	return func(ctx context.Context) (string, error) {
+func queue(free context.Context) loginFunc {
+	return func(ctx context.Context, opts redial.LoginOptions) (string, error) {
 		var running sync.WaitGroup
 		defer running.Wait()
 		return redial.HedgeLogin(ctx, &running, func(ctx context.Context, p *redial.Progress) (string, error) {
-			for p.Admitted(time.Second); free.Err() == nil; {
+			for p.Admitted(time.Second, opts.OnQueued); free.Err() == nil; {
 				if !retry.Sleep(ctx, 10*time.Millisecond) {
 					return "", ctx.Err()
 				}
@@ -97,12 +103,12 @@ func queue(free context.Context) func(context.Context) (string, error) {
 // Rule Keep.
 func TestNodeGoesOnWithWhicheverConnectionAnswersFirst(t *testing.T) {
 	const rest = 2500 * time.Millisecond // how long the stall continues after the time-out
-	for name, login := range map[string]func(context.Context) (string, error){
-		"a slow login":        outcome{after: rest + 2*time.Second}.login,
-		"a held login":        outcome{after: time.Hour}.login,
-		"a rotated password":  outcome{err: errDenied}.login,
-		"a full server":       outcome{err: errFull}.login,
-		"a proxy that closes": outcome{err: errDown}.login,
+	for name, login := range map[string]loginFunc{
+		"a slow login":        outcome{after: rest + 2*time.Second}.loginWith,
+		"a held login":        outcome{after: time.Hour}.loginWith,
+		"a rotated password":  outcome{err: errDenied}.loginWith,
+		"a full server":       outcome{err: errFull}.loginWith,
+		"a proxy that closes": outcome{err: errDown}.loginWith,
 		"a full pooler":       queue(context.Background()),
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -112,7 +118,7 @@ func TestNodeGoesOnWithWhicheverConnectionAnswersFirst(t *testing.T) {
 			})
 		})
 	}
-	play(t, outcome{after: time.Second}.login, func(s *scene) {
+	play(t, outcome{after: time.Second}.loginWith, func(s *scene) {
 		s.timeOut(rest)
 		s.wantConn("new", time.Second)
 		s.wantClosed("old")
@@ -120,7 +126,7 @@ func TestNodeGoesOnWithWhicheverConnectionAnswersFirst(t *testing.T) {
 }
 
 func TestProbeMovesTheNodeOnlyIfItIsToldTo(t *testing.T) {
-	play(t, outcome{}.login, func(s *scene) {
+	play(t, outcome{}.loginWith, func(s *scene) {
 		for _, moves := range []bool{false, true} {
 			err := s.Probe(s.ctx, func(string) (bool, error) { return moves, nil })
 			if err != nil || s.HasMoved() != moves {
@@ -139,9 +145,9 @@ func TestProbeMovesTheNodeOnlyIfItIsToldTo(t *testing.T) {
 }
 
 func TestProbeIsANewLogin(t *testing.T) {
-	play(t, func(ctx context.Context) (string, error) {
+	play(t, func(ctx context.Context, opts redial.LoginOptions) (string, error) {
 		began := time.Now().Format(time.TimeOnly)
-		if !redial.NeedsNewConn(ctx) {
+		if !opts.NeedsNewConn {
 			return "idle", nil
 		}
 		return began, outcome{after: 2 * time.Second}.request(ctx)
@@ -159,7 +165,7 @@ func TestProbeIsANewLogin(t *testing.T) {
 }
 
 func TestProbeDelaysNoReconnect(t *testing.T) {
-	play(t, outcome{after: 2 * time.Second}.login, func(s *scene) {
+	play(t, outcome{after: 2 * time.Second}.loginWith, func(s *scene) {
 		probed := make(chan error)
 		go func() { probed <- s.Probe(s.ctx, func(string) (bool, error) { return false, nil }) }()
 		time.Sleep(time.Second)
@@ -181,7 +187,7 @@ func TestProbeLeavesAFullPoolToTheProgram(t *testing.T) {
 }
 
 func TestLockCostsALoginOnlyEveryFewSeconds(t *testing.T) {
-	play(t, outcome{}.login, func(s *scene) {
+	play(t, outcome{}.loginWith, func(s *scene) {
 		for conn := s.connect(); time.Since(s.start) < 30*time.Second; conn = s.connect() {
 			_, _ = s.Call(s.ctx, conn, outcome{2 * time.Second, errLocked}.request)
 		}
@@ -192,7 +198,7 @@ func TestLockCostsALoginOnlyEveryFewSeconds(t *testing.T) {
 }
 
 func TestSlowLoginsAreNotRepeatedAfterEachTimeOut(t *testing.T) {
-	play(t, outcome{after: 3 * time.Second}.login, func(s *scene) {
+	play(t, outcome{after: 3 * time.Second}.loginWith, func(s *scene) {
 		s.connect()
 		s.connect()
 		s.timeOut(4 * time.Second)
@@ -203,8 +209,8 @@ func TestSlowLoginsAreNotRepeatedAfterEachTimeOut(t *testing.T) {
 }
 
 func TestIdleConnectionOfAPoolIsTheLastResortOnAFullServer(t *testing.T) {
-	play(t, func(ctx context.Context) (string, error) {
-		if redial.NeedsNewConn(ctx) {
+	play(t, func(ctx context.Context, opts redial.LoginOptions) (string, error) {
+		if opts.NeedsNewConn {
 			return "", errFull
 		}
 		return "idle", nil
@@ -218,7 +224,7 @@ func TestIdleConnectionOfAPoolIsTheLastResortOnAFullServer(t *testing.T) {
 
 func TestConnectionIsKeptUnlessALoginMayNeedItsPlace(t *testing.T) {
 	for _, login := range []outcome{{30 * time.Second, errFull}, {err: errDenied}} {
-		play(t, login.login, func(s *scene) {
+		play(t, login.loginWith, func(s *scene) {
 			s.timeOut(30 * time.Second)
 			s.wantConn("old", 31*time.Second)
 		})
@@ -241,7 +247,7 @@ func TestSilentConnectionGivesUpItsPlaceAtAPooler(t *testing.T) {
 }
 
 func TestRestingNodeWaitsForItsConnectionAfterALock(t *testing.T) {
-	play(t, outcome{}.login, func(s *scene) {
+	play(t, outcome{}.loginWith, func(s *scene) {
 		s.ctx = hooks.WithRole(s.ctx, func() hooks.Role { return hooks.Resting })
 		_, _ = s.Call(s.ctx, "old", outcome{err: errLocked}.request)
 		s.wantConn("old", 0)

@@ -16,7 +16,7 @@ const (
 // ended with its caller's context, each time-out would restart it, and on a slow server it might never
 // finish.
 type SharedLogin[C any] struct {
-	login   func(context.Context) (C, error)
+	login   func(context.Context) (C, error) // for Take; a Primary passes each login to take instead
 	discard func(C)
 	running sync.WaitGroup
 	turn    sync.Mutex // held during a login, because a cancelled login may still be running
@@ -38,9 +38,11 @@ func NewSharedLogin[C any](login func(context.Context) (C, error), discard func(
 
 // Take returns a connection that then belongs to the caller. It comes from a new login, or from a login
 // for which an earlier caller did not wait.
-func (l *SharedLogin[C]) Take(ctx context.Context) (none C, _ error) {
+func (l *SharedLogin[C]) Take(ctx context.Context) (C, error) { return l.take(ctx, l.login) }
+
+func (l *SharedLogin[C]) take(ctx context.Context, login func(context.Context) (C, error)) (none C, _ error) {
 	for ctx.Err() == nil {
-		p := l.joinOrStart(ctx)
+		p := l.joinOrStart(ctx, login)
 		select {
 		case r := <-p.result:
 			return r.conn, r.err
@@ -51,22 +53,22 @@ func (l *SharedLogin[C]) Take(ctx context.Context) (none C, _ error) {
 	return none, context.Cause(ctx)
 }
 
-func (l *SharedLogin[C]) joinOrStart(ctx context.Context) *pendingLogin[C] {
+func (l *SharedLogin[C]) joinOrStart(ctx context.Context, login func(context.Context) (C, error)) *pendingLogin[C] {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.last == nil || l.last.ctx.Err() != nil {
 		p := &pendingLogin[C]{result: make(chan loginResult[C])}
 		p.ctx, p.cancel = context.WithCancel(context.WithoutCancel(ctx))
 		l.last = p
-		l.running.Go(func() { l.run(p) })
+		l.running.Go(func() { l.run(p, login) })
 	}
 	return l.last
 }
 
-func (l *SharedLogin[C]) run(p *pendingLogin[C]) {
+func (l *SharedLogin[C]) run(p *pendingLogin[C], login func(context.Context) (C, error)) {
 	defer p.cancel()
 	l.turn.Lock()
-	conn, err := l.login(p.ctx)
+	conn, err := login(p.ctx)
 	l.turn.Unlock()
 	wait := unclaimedConnTime
 	if err != nil {

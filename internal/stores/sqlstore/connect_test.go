@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"highlander/internal/connect/redial"
 	"highlander/internal/stores/sqlstore"
 	"highlander/internal/test/endpoint"
 	"highlander/internal/test/suite"
@@ -68,7 +69,7 @@ func TestConnectFollowsAName(t *testing.T) {
 				}
 				e.Move()
 			})
-			conn, err := sqlstore.NewConnector(ctx, db, &running).Connect(ctx, false)
+			conn, err := sqlstore.NewConnector(ctx, db, &running).Connect(ctx, redial.LoginOptions{})
 			suite.Must(t, err)
 			suite.Must(t, conn.Close())
 		})
@@ -85,7 +86,7 @@ func TestADialThatTimesOutIsReportedAsSuch(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
 
-	_, err := sqlstore.NewConnector(t.Context(), db, &running).Connect(ctx, false)
+	_, err := sqlstore.NewConnector(t.Context(), db, &running).Connect(ctx, redial.LoginOptions{})
 	if dial, ok := errors.AsType[*net.OpError](err); !ok || dial.Op != "dial" || !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("got %v, want the timeout of a dial", err)
 	}

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"highlander/internal/connect/redial"
 	"highlander/internal/stores/sqlstore"
 	"highlander/internal/test/suite"
 )
@@ -50,7 +51,7 @@ func reconnect(t *testing.T, db *sql.DB, firstTimeout time.Duration) (failed int
 	connector := sqlstore.NewConnector(t.Context(), db, &running)
 	for timeout := firstTimeout; ; failed++ {
 		ctx, cancel := context.WithTimeout(t.Context(), timeout)
-		conn, err := connector.Connect(ctx, false)
+		conn, err := connector.Connect(ctx, redial.LoginOptions{})
 		cancel()
 		if err == nil {
 			suite.Must(t, conn.Close())

@@ -45,7 +45,7 @@ func TestOnlyAHolderThatIsNotReconnectingGetsASpareConnection(t *testing.T) {
 func TestFullServerIsRarelyAskedForASpareConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		logins := 0
-		refuse := func(context.Context) (int, error) {
+		refuse := func(context.Context, redial.LoginOptions) (int, error) {
 			logins++
 			return 0, servererr.Mark(errors.New("too many clients"), servererr.Full)
 		}
