@@ -7,12 +7,18 @@ import (
 // A command takes its period from the clock, as in "mv app.log app-$(date +%F).log". If it caught up
 // after midnight, it would do the next day's work, and the next run would overwrite the result. So
 // by default a command catches up only on the day of its tick.
+//
+// A later line may depend on a line that was dropped for that or any other limit, as a purge at 00:00
+// depends on a backup at 23:59. Cron would run neither after a downtime over both. So by default a
+// command does not catch up either if an earlier tick of its crontab was dropped in the same downtime.
 
-// frequentInterval exempts a job from that rule if its next tick follows this soon. The date does
+// frequentInterval exempts a job from the first rule if its next tick follows this soon. The date does
 // not identify the period of such a job, and a downtime at midnight is no worse than any other.
 const frequentInterval = time.Hour
 
 const dayOverCause = "no node could start it on its own day; a run now sees today's date"
+
+const earlierDropCause = "an earlier tick of its crontab was missed in the same downtime, and it may depend on that run"
 
 // unknownCause is for a tick from before stateMachine.catchUpFrom.
 const unknownCause = "the default state folder has no run of it; it may have run elsewhere"
@@ -26,17 +32,52 @@ func (m *stateMachine) isTooLate(tick, now time.Time) bool {
 // isDayOver reports whether a command misses tick because its day is over. A tick that has entered
 // the crontab's queue in time may wait there for longer.
 func (m *stateMachine) isDayOver(tick, now time.Time) bool {
-	if m.dateZone == nil || m.plan.MaxLate > 0 || m.plan.kind.RunsAtTakeOver || tick.Equal(m.queuedTick) {
+	if !m.hasDefaultLimits() || tick.Equal(m.queuedTick) {
 		return false
 	}
-	isFrequent := isDue(nextTick(m.plan.schedule, tick), tick.Add(frequentInterval))
-	return !isFrequent && now.In(m.dateZone).Format(time.DateOnly) > tick.In(m.dateZone).Format(time.DateOnly)
+	return !m.isFrequent(tick) && now.In(m.dateZone).Format(time.DateOnly) > tick.In(m.dateZone).Format(time.DateOnly)
 }
 
-// missDay records count ticks, from first on, as missed because the day of the last is over. Nobody
-// has asked for that limit, so the miss raises the alarm like a failed run.
-func (m *stateMachine) missDay(now, first time.Time, count int64) {
-	series := entry{Tick: milliOf(first), Ticks: count, Outcome: Missed, Error: dayOverCause}
+// hasDefaultLimits reports whether the job is a command with ticks, for which nobody has said how late it may start.
+func (m *stateMachine) hasDefaultLimits() bool {
+	return m.dateZone != nil && m.plan.MaxLate == 0 && !m.plan.kind.RunsAtTakeOver
+}
+
+func (m *stateMachine) isFrequent(tick time.Time) bool {
+	return isDue(nextTick(m.plan.schedule, tick), tick.Add(frequentInterval))
+}
+
+func (m *stateMachine) followsDroppedTick(tick time.Time) bool {
+	return m.hasDefaultLimits() && m.queueClient.queue.FollowsDroppedTick(tick)
+}
+
+// noteDrop marks the newest result, which says that tick was too late, so that the later ticks of the same downtime
+// do not catch up. The mark is saved, because the crontab may move before those ticks are decided.
+//
+// A frequent job is not marked, or a heartbeat with a short MaxLate would cost its crontab every late run. Nor is a
+// tick that has run out of time in the queue, because there was no downtime.
+func (m *stateMachine) noteDrop(now, tick time.Time) {
+	if m.dateZone != nil && !m.isFrequent(tick) && !tick.Equal(m.queuedTick) && len(m.Results) > 0 {
+		m.Results[0].Dropped = milliOf(now)
+	}
+}
+
+// missAfterDrop records count ticks, from first to latest, as missed because they follow a dropped tick. A frequent job
+// raises no alarm, because its next tick is near.
+func (m *stateMachine) missAfterDrop(now, first, latest time.Time, count int64) {
+	if !m.isFrequent(latest) {
+		m.missWithAlarm(now, first, count, earlierDropCause)
+		return
+	}
+	series := entry{Tick: milliOf(first), Ticks: count, Outcome: Missed, Error: earlierDropCause, Acknowledged: count}
+	m.record(series)
+	m.notRun = append(m.notRun, series)
+}
+
+// missWithAlarm records count ticks, from first on, as missed because of a default. Nobody has asked for that limit,
+// so the miss raises the alarm like a failed run.
+func (m *stateMachine) missWithAlarm(now, first time.Time, count int64, cause string) {
+	series := entry{Tick: milliOf(first), Ticks: count, Outcome: Missed, Error: cause}
 	m.record(series)
 	m.notRun = append(m.notRun, series)
 	m.ended = append(m.ended, runEnd{Tick: first, Time: now, Node: m.node, Error: series.describeFailure()})

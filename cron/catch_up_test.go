@@ -26,3 +26,27 @@ func TestFrequentCommandCatchesUpOverMidnight(t *testing.T) {
 		}
 	}
 }
+
+// droppingQueue is the queue of a crontab in which another job drops an earlier tick.
+type droppingQueue struct {
+	standalone
+	hasDropped bool
+}
+
+func (q *droppingQueue) FollowsDroppedTick(time.Time) bool { return q.hasDropped }
+
+func TestRunIsMissedIfAnEarlierTickIsDroppedDuringItsSave(t *testing.T) {
+	tick, queue := at("2027-01-02T00:00:00Z"), new(droppingQueue)
+	m := newTestStateMachine(t, Job{Schedule: "@daily"}, tick.Add(-time.Minute))
+	m.dateZone, m.queueClient.queue = time.UTC, queue
+	m.advance(tick)
+
+	queue.hasDropped = true
+	saved := tick.Add(5 * time.Second)
+	if m.dropIfLate(saved) || m.requeueIfLate(saved) {
+		m.advance(saved)
+	}
+	if m.Run != nil || len(m.ended) != 1 {
+		t.Errorf("%d failures are reported, and the status is %+v", len(m.ended), m.status())
+	}
+}

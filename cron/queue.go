@@ -50,7 +50,7 @@ func (m *stateMachine) queueBehindOthers(now, tick time.Time, count int64) bool 
 
 // requeueIfLate is called between the save of a prepared run and its start. A slow save, as in an
 // outage, makes the run late, and a late run must not overtake other jobs' runs of earlier ticks.
-// If there are such runs, requeueIfLate removes the run, makes its tick due again, and returns
+// If there are such runs, or one was dropped, requeueIfLate removes the run, makes its tick due again, and returns
 // true. Like dropIfLate, it never does so twice in a row, because on a slow server no run would
 // ever start.
 func (m *stateMachine) requeueIfLate(now time.Time) bool {
@@ -59,7 +59,7 @@ func (m *stateMachine) requeueIfLate(now time.Time) bool {
 	if !isLastTick || run.Attempts > 1 || m.Paused || m.droppedAfterSave {
 		return false
 	}
-	if m.queueClient.mayAskForSlot(now, tick) {
+	if m.queueClient.mayAskForSlot(now, tick) && !m.followsDroppedTick(tick) {
 		return false
 	}
 
@@ -130,14 +130,17 @@ func (m *stateMachine) runsToAnnounce(now time.Time) []cronline.AnnouncedRun {
 	return append(runs, m.nextRunToAnnounce(now)...)
 }
 
-// nextRunToAnnounce returns the job's next run: for the latest due tick, or else for the next tick.
-// It returns nil if the job has no next tick.
-func (m *stateMachine) nextRunToAnnounce(now time.Time) []cronline.AnnouncedRun {
+// nextRunToAnnounce returns the job's next run: for the latest due tick, or else for the next tick. If the job has
+// dropped its last tick, that tick comes first.
+func (m *stateMachine) nextRunToAnnounce(now time.Time) (runs []cronline.AnnouncedRun) {
+	if len(m.Results) > 0 && m.Results[0].Dropped.time().After(m.Last) {
+		runs = append(runs, cronline.AnnouncedRun{Tick: m.Last, Dropped: m.Results[0].Dropped.time()})
+	}
 	if m.Next.IsZero() {
-		return nil
+		return runs
 	}
 	if count, latest := ticksBetween(m.plan.schedule, m.Last, now); count > 0 {
-		return []cronline.AnnouncedRun{{Tick: latest}}
+		return append(runs, cronline.AnnouncedRun{Tick: latest})
 	}
-	return []cronline.AnnouncedRun{{Tick: m.Next}}
+	return append(runs, cronline.AnnouncedRun{Tick: m.Next})
 }

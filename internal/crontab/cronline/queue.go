@@ -18,6 +18,10 @@ type Queue interface {
 	// of earlier ticks before the job asks again. It returns zero if the job may call TakeSlot.
 	DelayForEarlierRuns(tick time.Time) time.Duration
 
+	// FollowsDroppedTick reports whether another job has dropped an earlier tick in the downtime that has made tick
+	// late. The answer is final only after DelayForEarlierRuns has returned zero.
+	FollowsDroppedTick(tick time.Time) bool
+
 	// TakeSlot returns a slot for an attempt for tick, or nil if the job has to wait.
 	TakeSlot(tick time.Time) Slot
 }
@@ -27,6 +31,9 @@ type Queue interface {
 type AnnouncedRun struct {
 	Tick    time.Time
 	Started time.Time // zero until the run has started
+
+	// Dropped is set instead if there will be no run, because a holder has found Tick too late at that time.
+	Dropped time.Time
 }
 
 // Slot is the queue's permission to make one attempt. Its methods may be called repeatedly and

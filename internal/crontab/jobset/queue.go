@@ -163,7 +163,7 @@ func (q *queue) delayFor(l *line, tick time.Time) (wait time.Duration) {
 			a.at = now
 		}
 		for _, run := range a.runs {
-			if other == l || !run.Tick.Before(tick) || run.Tick.Before(closest) {
+			if other == l || !run.Dropped.IsZero() || !run.Tick.Before(tick) || run.Tick.Before(closest) {
 				continue
 			}
 			end := a.at.Add(announcementTimeout)
@@ -177,6 +177,19 @@ func (q *queue) delayFor(l *line, tick time.Time) (wait time.Duration) {
 		}
 	}
 	return wait
+}
+
+// followsDroppedTick reports whether tick lies between a tick that another job has dropped and the time of that drop,
+// which is when the crontab came back.
+func (q *queue) followsDroppedTick(l *line, tick time.Time) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for other, a := range q.announcements {
+		if other != l && slices.ContainsFunc(a.runs, func(run cronline.AnnouncedRun) bool { return run.Tick.Before(tick) && tick.Before(run.Dropped) }) {
+			return true
+		}
+	}
+	return false
 }
 
 // announceRunsElsewhere announces the runs that are still draining on the node that held the

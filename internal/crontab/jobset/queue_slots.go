@@ -87,7 +87,7 @@ func (q *queue) expectedBefore(p position) (lines int) {
 	now := time.Now()
 	for l, a := range q.announcements {
 		next := a.runs[len(a.runs)-1]
-		isJustDue := next.Started.IsZero() && now.Sub(next.Tick) < cronline.LateAfter
+		isJustDue := next.Started.IsZero() && next.Dropped.IsZero() && now.Sub(next.Tick) < cronline.LateAfter
 		if isJustDue && q.waiters[l] == nil && l.positionOf(next.Tick).isBefore(p) {
 			lines++
 		}
