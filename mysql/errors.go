@@ -93,7 +93,7 @@ func (s *source) remedy(err error) string {
 	case isForbiddenByFIPS(err):
 		return "in FIPS 140-only mode, use caching_sha2_password with TLS, or a client certificate and no password"
 	case errors.Is(err, errDefaultTLS):
-		return "enable TLS 1.2 or later with an ECDHE cipher on the server, or add tls=false to the URL or DSN to connect without encryption"
+		return "repair TLS on the server, or add tls=false to the URL or DSN to connect without encryption"
 	case isOtherHost:
 		return "use a host name that the certificate has, or ssl-mode=VERIFY_CA with ca-file="
 	case isUntrusted:

@@ -158,8 +158,8 @@ func offerTLS(t *testing.T, network, address string, handshake func(net.Conn)) (
 func TestFailedDefaultHandshakeNamesItsRemedy(t *testing.T) {
 	t.Parallel()
 	for name, handshake := range map[string]func(net.Conn){
-		"the server hangs up":         func(net.Conn) {},
-		"the server has only TLS 1.1": func(c net.Conn) { _ = tls.Server(c, &tls.Config{MaxVersion: tls.VersionTLS11}).Handshake() },
+		"the server hangs up":           func(net.Conn) {},
+		"the server has no certificate": func(c net.Conn) { _ = tls.Server(c, new(tls.Config)).Handshake() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			addr, requests := offerTLS(t, "tcp", "127.0.0.1:0", handshake)
@@ -171,6 +171,32 @@ func TestFailedDefaultHandshakeNamesItsRemedy(t *testing.T) {
 				t.Errorf("the node has begun %d handshakes", n)
 			}
 		})
+	}
+}
+
+func TestOnlyAnUnverifiedConnectionAcceptsTheTLSOfMySQL57(t *testing.T) {
+	t.Parallel()
+	cert, key := filepath.Join(t.TempDir(), "cert.pem"), filepath.Join(t.TempDir(), "key.pem")
+	writeCertificate(t, cert, key, net.IPv4(127, 0, 0, 1))
+	pair, err := tls.LoadX509KeyPair(cert, key)
+	must(t, err)
+	old := &tls.Config{
+		Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11,
+		CipherSuites: []uint16{tls.TLS_RSA_WITH_AES_256_CBC_SHA},
+	}
+
+	for query, connects := range map[string]bool{"": true, "?ssl-mode=REQUIRED": true, "?tls=preferred": true, "?ca-file=" + url.QueryEscape(cert): false} {
+		handshakes := make(chan error, 1)
+		addr, _ := offerTLS(t, "tcp", "127.0.0.1:0", func(c net.Conn) {
+			select {
+			case handshakes <- tls.Server(c, old).Handshake():
+			default:
+			}
+		})
+		_ = watchError(t, openStore(t, "mysql://app@"+addr.String()+"/app"+query)) // the server hangs up in any case
+		if err := <-handshakes; (err == nil) != connects {
+			t.Errorf("with %q, the handshake has the error %v", query, err)
+		}
 	}
 }
 
