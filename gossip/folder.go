@@ -15,11 +15,16 @@ import (
 
 	"highlander/gossip/internal/coordinator"
 	"highlander/gossip/internal/statedir"
+	"highlander/internal/base/async"
 	"highlander/internal/connect/smallfile"
+	"highlander/internal/hooks"
 )
 
 // lastWriteTimeout is how long Close waits for the state folder. Confirmed saves are there already.
 const lastWriteTimeout = 5 * time.Second
+
+// hangingWrite is how long a write takes before the status shows it. A busy disk can take a few seconds.
+const hangingWrite = 10 * time.Second
 
 // stateFolder carries out the writes of the coordinator.Node, in a goroutine of its own, so that a
 // slow disk delays no lease. A nil stateFolder is that of a node without one.
@@ -30,6 +35,7 @@ type stateFolder struct {
 	optional bool
 	log      *slog.Logger
 	warning  *sharedText // highlander.MemberWarnings.Folder
+	setHint  func(hooks.Hint)
 
 	writes  chan coordinator.Write // has room for the one that is under way, and the last one
 	abort   context.CancelFunc
@@ -43,7 +49,7 @@ type stateFolder struct {
 }
 
 // openStateFolder locks and reads cfg.State. It returns nil if the node is to run without a folder.
-func openStateFolder(cfg Config, log *slog.Logger, warning *sharedText) (*stateFolder, error) {
+func openStateFolder(cfg Config, log *slog.Logger, warning *sharedText, setHint func(hooks.Hint)) (*stateFolder, error) {
 	if cfg.State == "" {
 		return nil, nil
 	}
@@ -54,8 +60,8 @@ func openStateFolder(cfg Config, log *slog.Logger, warning *sharedText) (*stateF
 		}
 	}
 
-	f := &stateFolder{optional: cfg.StateOptional, log: log, warning: warning}
-	dir, content, err := statedir.Open(path, cfg.Label, cfg.StateOptional)
+	f := &stateFolder{optional: cfg.StateOptional, log: log, warning: warning, setHint: setHint}
+	dir, content, err := openDir(path, cfg)
 	locked, isLocked := errors.AsType[*statedir.Locked](err)
 	switch {
 	case err == nil:
@@ -75,6 +81,31 @@ func openStateFolder(cfg Config, log *slog.Logger, warning *sharedText) (*stateF
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
 	return f, nil
+}
+
+// openDir opens a state folder. A node does not wait for ever for an optional folder, as on a hanging mount.
+func openDir(path string, cfg Config) (*statedir.Dir, statedir.Content, error) {
+	if !cfg.StateOptional {
+		return statedir.Open(path, cfg.Label, false)
+	}
+	type opened struct {
+		dir     *statedir.Dir
+		content statedir.Content
+		err     error
+	}
+	open := func() (o opened) {
+		o.dir, o.content, o.err = statedir.Open(path, cfg.Label, true)
+		return o
+	}
+	o, isInTime := async.Within(hooks.FolderOpenTime, open, func(late opened) {
+		if late.err == nil {
+			late.dir.Close()
+		}
+	})
+	if !isInTime {
+		o.err = fmt.Errorf("%s: it does not answer", path)
+	}
+	return o.dir, o.content, o.err
 }
 
 // isInRelease reports whether the working directory is a symbolic link such as /srv/app/current, and path lies in
@@ -181,7 +212,7 @@ func (f *stateFolder) write(ctx context.Context, w coordinator.Write) coordinato
 		if f.delays.due(0) {
 			f.log.Warn("a write to the state folder is slow; the saves of this node wait for it", "records", len(w.Records), "waited", coordinator.SlowWrite)
 		}
-		result = <-results
+		result = f.awaitSlowWrite(results)
 	}
 
 	err := result.Node
@@ -202,6 +233,21 @@ func (f *stateFolder) write(ctx context.Context, w coordinator.Write) coordinato
 		f.log.Error("cannot write the state folder; until that works, the saves of this node fail", "error", err)
 	}
 	return result
+}
+
+// awaitSlowWrite waits for the result of a write, and tells the cluster if the write hangs.
+func (f *stateFolder) awaitSlowWrite(results <-chan coordinator.WriteResult) coordinator.WriteResult {
+	select {
+	case result := <-results:
+		return result
+	case <-time.After(hangingWrite - coordinator.SlowWrite):
+	}
+	f.warning.set(f.dir.Path() + " does not answer")
+	if !f.optional {
+		f.setHint(hooks.Hint{FolderHangs: true})
+		defer f.setHint(hooks.Hint{})
+	}
+	return <-results
 }
 
 // finish hands over the last write of a node that ends.

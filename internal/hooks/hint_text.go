@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"highlander/internal/base/safeerr"
 )
 
 // The text of a hint is a URL query. Nodes of the last release read it too, so a key must keep its meaning. New
@@ -29,6 +31,8 @@ func (h Hint) AppendTo(text string) string {
 
 	addIf(h.IsLone, "lone", 1) // release 0.11 recognizes it only at the start of the text
 	addIf(h.HasTemporaryState, "state", "temporary")
+	addIf(h.FolderHangs, "folder_hangs", true)
+	addIf(!h.UpSince.IsZero(), "up", h.UpSince.UnixMilli())
 	if w := h.Work; w != (Work{}) {
 		add("work", w.Kind)
 		add("for", w.IDSum)
@@ -49,6 +53,8 @@ func (h Hint) AppendTo(text string) string {
 		add("digest", c.Digest)
 		add("jobs", c.Jobs)
 		addIf(c.Stale, "stale", true)
+		addIf(c.Unread != "", "unread", safeerr.Line(c.Unread, maxPathLen))
+		addIf(c.InCron != "", "in_cron", safeerr.Line(c.InCron, maxPathLen))
 	}
 	addIf(h.NotifyFails, "notify_fails", true)
 	for _, group := range groupByError(h.FailedChecks) {
@@ -85,6 +91,10 @@ func ParseHint(text string) (h Hint) {
 
 	h.IsLone = values.Has("lone")
 	h.HasTemporaryState = values.Get("state") == "temporary"
+	h.FolderHangs = values.Has("folder_hangs")
+	if values.Has("up") {
+		h.UpSince = time.UnixMilli(number("up"))
+	}
 	h.Work = Work{Kind: values.Get("work"), IDSum: values.Get("for")}
 
 	r := &h.Revision
@@ -102,7 +112,8 @@ func ParseHint(text string) (h Hint) {
 
 	if values.Has("crontab") {
 		if jobs, err := strconv.Atoi(values.Get("jobs")); err == nil { // zero would claim that the crontab is empty
-			h.Crontab = &CrontabCopy{Name: values.Get("crontab"), Jobs: jobs, Bad: values.Has("bad"), Stale: values.Has("stale"), Digest: values.Get("digest")}
+			h.Crontab = &CrontabCopy{Name: values.Get("crontab"), Jobs: jobs, Bad: values.Has("bad"), Digest: values.Get("digest")}
+			h.Crontab.CopyFaults = CopyFaults{Stale: values.Has("stale"), Unread: values.Get("unread"), InCron: values.Get("in_cron")}
 		}
 	}
 	h.NotifyFails = values.Has("notify_fails")

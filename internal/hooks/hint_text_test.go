@@ -36,6 +36,13 @@ var releasedHints = map[string]Hint{
 	"lone=1&notify_fails=true&hosts=1&quorum=2":          {IsLone: true, NotifyFails: true, Hosts: HostCount{Heard: 1, Quorum: 2}},
 }
 
+func TestHintKeepsTheFieldsThatTheLastReleaseLacks(t *testing.T) {
+	hint := Hint{FolderHangs: true, UpSince: time.UnixMilli(1800000000123), Crontab: &CrontabCopy{Jobs: 1, Unread: "a&b.conf", InCron: `"crontab -e"`}}
+	if got := ParseHint(hint.String()); !reflect.DeepEqual(got, hint) {
+		t.Errorf("%q is read as %#v", hint, got)
+	}
+}
+
 func TestHintHasTheTextOfTheLastRelease(t *testing.T) {
 	for text, hint := range releasedHints {
 		if got := hint.String(); got != text {

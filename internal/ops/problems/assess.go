@@ -79,6 +79,7 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 		// The rules for the id's own state come first, because they alone show whether a job is held back.
 		p := mostUrgent(
 			checks.holderProblem(*id),
+			folderProblem(*id, members),
 			problemOf(*id, now),
 			runLeftBehind(*id, crontab, now),
 			interruptionProblem(*id, members, now),

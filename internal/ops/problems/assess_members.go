@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"highlander"
+	"highlander/internal/crontab/jobset"
 	"highlander/internal/hooks"
 )
 
@@ -94,4 +95,14 @@ func problemOfHostCount(members []member) []Problem {
 	}
 	detail := fmt.Sprintf("work needs %d hosts for its quorum, and has %d (%s); start or add a host", count.Quorum, count.Heard, listHosts(heard))
 	return []Problem{{Kind: NoSpareHost, Severity: NoSpareHost.severity(), Subject: "cluster", Detail: detail}}
+}
+
+// folderProblem returns an error for an id that saves checkpoints, as every job does, if the saves of its holder
+// wait for a state folder. A crontab's own id is left out, because its jobs show the problem.
+func folderProblem(id highlander.IDStatus, members []member) Problem {
+	hangs := func(m member) bool { return m.hint.FolderHangs && m.Node == id.Holder.Node }
+	if len(id.Checkpoint) == 0 || !slices.ContainsFunc(members, hangs) || jobset.IsCrontab(id.Checkpoint) {
+		return Problem{}
+	}
+	return Problem{Kind: Stuck, Detail: "on " + Host(id.Holder.Node) + ": its state folder does not answer, so it cannot save; repair the mount, or stop that node"}
 }

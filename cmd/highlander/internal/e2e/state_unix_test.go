@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"highlander"
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cron"
+	"highlander/internal/hooks"
 	"highlander/internal/test/suite"
 )
 
@@ -153,6 +155,71 @@ func TestOutdatedDefaultFolderRepeatsNoTick(t *testing.T) {
 	must(t, err)
 	if all := strings.Fields(string(text)); len(slices.Compact(slices.Clone(all))) != len(all) {
 		t.Errorf("a tick has run twice: %q", all)
+	}
+}
+
+// Otherwise the last node of a rolling deploy would drop the ticks that were queued before the deploy.
+func TestNodesPassOnSinceWhenTheClusterIsUp(t *testing.T) {
+	suite.NeedCI(t)
+	t.Parallel()
+	d := deployEmbedded(t)
+	var first time.Time
+	var previous *process
+	for _, host := range []string{"a", "b", "c"} {
+		p := prepare(t, "cron", "--cluster", d.url(host), "--id", "report", "--schedule", "0 0 29 2 *", "--", "true")
+		p.cmd.Env = append(p.cmd.Env, "XDG_STATE_HOME="+t.TempDir())
+		p.start()
+		var upSince time.Time
+		d.await(host, "the hint of "+host, func([]highlander.IDStatus) bool {
+			report, _ := d.inspect(host) // it is empty after an error
+			for _, m := range report.Members {
+				if strings.HasPrefix(m.Node, host+"#") {
+					upSince = hooks.ParseHint(m.Hint).UpSince
+				}
+			}
+			return !upSince.IsZero()
+		})
+		if first = cmp.Or(first, upSince); !upSince.Equal(first) {
+			t.Errorf("for %s, the cluster is up since %v, want %v", host, upSince, first)
+		}
+		if previous != nil {
+			previous.signal(syscall.SIGTERM)
+			previous.exits(0)
+		}
+		previous = p
+	}
+}
+
+func TestHangingFolderStopsTheJobsOnlyIfItWasNamed(t *testing.T) {
+	suite.NeedCI(t)
+	t.Parallel()
+	for name, isNamed := range map[string]bool{"default": false, "named": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d, dir := deployEmbedded(t), t.TempDir()
+			url, records := d.url("a"), dir+"/highlander/*/*/records/report-*.json"
+			if isNamed {
+				url, records = url+"&state="+dir, dir+"/records/report-*.json"
+			}
+			p := prepare(t, "cron", "--cluster", url, "--id", "report", "--schedule", "@every 1s", "--", "true")
+			p.cmd.Env = append(p.cmd.Env, "XDG_STATE_HOME="+dir)
+			p.start()
+
+			// The next write of the record opens a pipe that nobody reads.
+			d.await("a", "a record on the disk", func([]highlander.IDStatus) bool {
+				files, _ := filepath.Glob(records)
+				onHost, _ := filepath.Glob(strings.Replace(records, "/*/", "/*/*/", 1))
+				files = append(files, onHost...)
+				return len(files) > 0 && syscall.Mkfifo(files[0]+".tmp", 0o600) == nil
+			})
+			if isNamed {
+				d.awaitStatus("a", 1, "report: stuck, on a: its state folder does not answer")
+				return
+			}
+			d.awaitStatus("a", 0, "a: bad state folder", "does not answer")
+			before := d.awaitJobs("a", 1, "the job", anyJob)[0].Counts.Succeeded
+			d.awaitJobs("a", 1, "another run", func(s cron.Status) bool { return s.Counts.Succeeded > before })
+		})
 	}
 }
 

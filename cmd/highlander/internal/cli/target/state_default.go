@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"highlander/gossip"
+	"highlander/internal/base/async"
+	"highlander/internal/hooks"
 )
 
 // storage says whether this process can keep a state folder in a directory.
@@ -29,16 +31,26 @@ const (
 func (c *Cluster) UseDefaultStateFolder(name string) { c.useDefaultStateFolder(name, storageOf) }
 
 func (c *Cluster) useDefaultStateFolder(name string, storageOf func(dir string) storage) {
-	base := stateHome()
 	hasRandomPort := strings.HasSuffix(c.gossip.Bind, ":0") // nothing identifies its cluster
-	if c.server != nil || c.gossip.State != "" || base == "" || hasRandomPort {
+	if c.server != nil || c.gossip.State != "" || hasRandomPort {
 		return
 	}
+	type place struct {
+		dir  string
+		kind storage
+	}
+	found, _ := async.Within(hooks.FolderOpenTime, func() place { // a home that hangs is unusable
+		base := stateHome()
+		if base == "" {
+			return place{kind: unusable}
+		}
+		dir := filepath.Join(base, "highlander")
+		return place{dir, storageOf(nearestExisting(dir))}
+	}, func(place) {})
+	dir, kind := found.dir, found.kind
 
 	// The path must never change. It omits join, the quorum and the key, which change in the life of a cluster.
 	cluster := cmp.Or(c.gossip.Label, gossip.DefaultLabel) + "_" + strings.ReplaceAll(cmp.Or(c.gossip.Bind, "local"), ":", "-")
-	dir := filepath.Join(base, "highlander")
-	kind := storageOf(nearestExisting(dir))
 	switch kind {
 	case unusable:
 		return

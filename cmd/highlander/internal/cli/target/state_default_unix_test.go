@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"highlander/internal/test/suite"
 )
@@ -22,6 +23,16 @@ func defaultFolder(t *testing.T, url, stateDirectory string, storageOf func(stri
 		t.Errorf("%s: the folder is optional: %t", url, c.gossip.StateOptional)
 	}
 	return c.gossip.State
+}
+
+func TestNodeStartsWithoutADefaultFolderThatHangs(t *testing.T) {
+	t.Setenv("XDG_STATE_HOME", "/state")
+	synctest.Test(t, func(t *testing.T) {
+		hangs := func(string) storage { <-t.Context().Done(); return local }
+		if got := defaultFolder(t, "gossip://", "", hangs); got != "" {
+			t.Errorf("the folder is %s", got)
+		}
+	})
 }
 
 func onDisk(string) storage { return local }
