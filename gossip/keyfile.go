@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"strings"
 
+	"highlander/internal/base/shellword"
 	"highlander/internal/connect/clusterurl"
 	"highlander/internal/connect/smallfile"
 	"highlander/internal/sys/container"
@@ -44,7 +45,7 @@ func readKeyFile(path string) ([][]byte, error) {
 		return nil, err
 	}
 	if mode := keyFileMode(path); mode&0o002 != 0 {
-		return nil, fmt.Errorf("its mode is %04o, all users can replace the keys; run: chmod 600 %s", mode, path)
+		return nil, fmt.Errorf("its mode is %04o, all users can replace the keys; run: chmod 600 %s", mode, shellword.Operand(path))
 	}
 	return parseKeys(string(text))
 }
@@ -52,7 +53,7 @@ func readKeyFile(path string) ([][]byte, error) {
 // checkReaders returns an error if all users can read a key file.
 func checkReaders(path string) error {
 	if isPublic(path) {
-		return fmt.Errorf("all users can read it, and so control the cluster; mount it read-only if this is a container, or give it to the nodes' user or group and run: chmod o-r %s", path)
+		return fmt.Errorf("all users can read it, and so control the cluster; mount it read-only if this is a container, or give it to the nodes' user or group and run: chmod o-r %s", shellword.Operand(path))
 	}
 	return nil
 }

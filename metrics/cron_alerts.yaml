@@ -59,6 +59,13 @@ groups:
           summary: "the copies of the crontab {{ $labels.id }} have differed for 15 minutes"
           description: "A take-over would change its jobs. `highlander status` names the hosts."
 
+      - alert: HighlanderCrontabUnread
+        expr: max by (id) (highlander_problem{kind="unread crontab"}) == 1
+        for: 15m
+        annotations:
+          summary: "a file with jobs is not read because of its name"
+          description: "`highlander status` names the host and the file."
+
       - alert: HighlanderCrontabEmpty
         expr: max by (id) (highlander_problem{kind="empty crontab"}) == 1
         for: 15m

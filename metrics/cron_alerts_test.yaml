@@ -123,7 +123,15 @@ tests:
     input_series:
       - {series: 'highlander_problem{id="shop",kind="copies differ",severity="warning"}', values: "1x20"}
       - {series: 'highlander_problem{id="mail",kind="empty crontab",severity="warning"}', values: "1x20"}
+      - {series: 'highlander_problem{id="backup",kind="unread crontab",severity="warning"}', values: "1x20"}
     alert_rule_test:
+      - eval_time: 16m
+        alertname: HighlanderCrontabUnread
+        exp_alerts:
+          - exp_labels: {id: backup}
+            exp_annotations:
+              summary: "a file with jobs is not read because of its name"
+              description: "`highlander status` names the host and the file."
       - {eval_time: 10m, alertname: HighlanderCrontabCopiesDiffer}
       - {eval_time: 10m, alertname: HighlanderCrontabEmpty}
       - eval_time: 16m

@@ -3,7 +3,8 @@
 package main
 
 import (
-	"log/slog"
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -16,8 +17,12 @@ func TestNotifyIsCheckedAtTheStart(t *testing.T) {
 	for command, want := range map[string]string{
 		`echo "$HIGHLANDER_MESSAGE"`:   "",
 		`["/bin/sh", "notify.sh"]`:     "",
-		`no-such-curl --key secret`:    "flag=--notify program=no-such-curl",
-		`["/no/such/curl", "secret"]`:  "program=/no/such/curl",
+		`no-such-curl --key secret`:    `--notify: "no-such-curl" is not installed`,
+		`["/no/such/curl", "secret"]`:  `"/no/such/curl" is not installed`,
+		`echo "$X" | no-such-mail ops`: `"no-such-mail" is not installed`,
+		`./no-such-script`:             `"./no-such-script" is not installed`,
+		`cd /srv && ./notify`:          "",
+		`true || no-such-fallback`:     "",
 		`exit 1`:                       "", // is not run
 		`["echo", "it's"]`:             "",
 		`echo "secret`:                 "syntax error",
@@ -28,12 +33,14 @@ func TestNotifyIsCheckedAtTheStart(t *testing.T) {
 		f.add(set, "")
 		suite.Must(t, set.Set("notify", command))
 
-		var output strings.Builder
-		if err := f.parse(set); err != nil {
-			output.WriteString(err.Error())
+		err := f.parse(set)
+		if err == nil {
+			err = errors.Join(f.checkCommands(t.Context(), false)...)
 		}
-		f.warnOfBrokenCommands(t.Context(), slog.New(slog.NewTextHandler(&output, nil)))
-		if got := output.String(); !strings.Contains(got, want) || (got == "") != (want == "") || strings.Contains(got, "secret") {
+		if errs := f.checkCommands(t.Context(), true); strings.Contains(want, "not installed") && errs != nil {
+			t.Errorf("%s is refused although --only-if may wait for its program: %v", command, errs)
+		}
+		if got := fmt.Sprint(err); !strings.Contains(got, want) || (err == nil) != (want == "") || strings.Contains(got, "secret") {
 			t.Errorf("%s: got %q, want %q", command, got, want)
 		}
 	}

@@ -200,7 +200,7 @@ func (f *cronFlags) parseCommand(cmd *cobra.Command, args []string) error {
 
 	f.jobs = []cronhost.Job{job}
 	f.warnings = cronhost.ScheduleWarnings(job)
-	f.refuse(cronhost.CheckZone(job))
+	f.refuse(cronhost.CheckZone(job), cronhost.CheckEnvironment(), cronhost.CheckCronDaemon(job))
 	return nil
 }
 

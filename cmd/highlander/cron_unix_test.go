@@ -161,6 +161,11 @@ func TestUserThatCannotRunAJobIsRefusedAtTheStart(t *testing.T) {
 	cases := map[string]string{"@daily no-such-user cd / && true": `line 1: user "no-such-user": this host has no such user`}
 	if _, err := user.Lookup("bin"); err == nil {
 		cases["PATH=/absent\n@daily bin ./a"] = `"bin" is a user here, and not a program`
+		program := filepath.Join(t.TempDir(), "bin")
+		must(t, os.WriteFile(program, nil, 0o700))
+		for _, command := range []string{"bin bin create", "bin /bin/sh -c true"} {
+			cases["PATH="+filepath.Dir(program)+"\n@daily "+command] = `"bin" is a user here, and a program too`
+		}
 	}
 	if os.Geteuid() != 0 {
 		cases["@daily root true"] = "is neither root nor that user"

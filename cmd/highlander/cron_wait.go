@@ -12,6 +12,7 @@ import (
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cron"
 	"highlander/internal/base/safeerr"
+	"highlander/internal/base/shellword"
 	"highlander/internal/ops/runwait"
 )
 
@@ -35,7 +36,7 @@ func triggerAndWait(ctx context.Context, id string, trigger func(context.Context
 	_, _ = io.WriteString(stderr, clearLine)
 	switch {
 	case ctx.Err() != nil:
-		return &cli.ExitError{Code: cli.ExitFailure, Err: fmt.Errorf("stopped waiting, but not the run; to stop it: highlander cron stop %s", id)}
+		return &cli.ExitError{Code: cli.ExitFailure, Err: fmt.Errorf("stopped waiting, but not the run; to stop it: highlander cron stop %s", shellword.Operand(id))}
 	case err != nil:
 		return fmt.Errorf("%s: %w", id, err)
 	}

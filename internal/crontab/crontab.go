@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"highlander/cron"
 	"highlander/internal/connect/smallfile"
@@ -86,7 +88,7 @@ type Options struct {
 }
 
 // Parse reads the files of a user's crontab or a system crontab, and returns a result for each. Every
-// file has its own variables and may have a user column, but the ids are unique among all files. The
+// file has its own variables, but all or none have a user column, and ids are unique among them. The
 // result does not depend on the programs or the users of this host.
 //
 // Parse refuses files whose entries together would have more than 64 MiB in [Entry.Env]. Each
@@ -99,11 +101,9 @@ func Parse(opts Options, files ...File) []Crontab {
 		if err := p.parseLines(file.Data); err != nil {
 			p.Crontab, p.errors = Crontab{}, map[int]error{p.line: err}
 		}
-		if p.hasUserColumn(opts) {
-			p.cutUserColumn()
-		}
 		parsers[i] = p
 	}
+	cutUserColumns(parsers, opts)
 	assignIDs(parsers)
 
 	tabs := make([]Crontab, len(files))
@@ -326,13 +326,43 @@ var (
 
 	bashRedirection    = regexp.MustCompile(`[^&]&>`)
 	trailingAnnotation = regexp.MustCompile(`\s#\s*(?i:highlander)\s*:\s*--`)
+
+	// typography matches a space other than ASCII's, an invisible character, or a word that begins with a curly
+	// quote or a long dash.
+	typography = regexp.MustCompile(`([^\P{Zs} ]|\p{Cf})|[\s=]([‘’“”„–—−])`)
 )
+
+func describeTypography(char rune) string {
+	switch {
+	case char == '\u00a0', char == '\u202f':
+		return "a no-break space"
+	case unicode.IsSpace(char):
+		return "a typographic space"
+	case unicode.Is(unicode.Cf, char):
+		return "an invisible character"
+	}
+	return "the typographic character " + string(char)
+}
+
+// HasJob reports whether data, which may be the beginning of a file, has the line of a job.
+func HasJob(data []byte) bool {
+	text, _ := smallfile.Decode(data) // after an error, it has the valid beginning
+	return slices.ContainsFunc(splitLines(string(text)), func(line string) bool {
+		_, _, err := cutJob(line)
+		return err == nil
+	})
+}
 
 func (p *parser) checkShellSyntax(command, shellPath string) {
 	shell := path.Base(shellPath)
-	if shell != "bash" && shell != "zsh" && bashRedirection.MatchString(literalText.ReplaceAllString(command, "_")) {
+	unquoted := literalText.ReplaceAllString(command, "_")
+	if shell != "bash" && shell != "zsh" && bashRedirection.MatchString(unquoted) {
 		p.warn(p.line, "a POSIX shell such as dash reads &> as & and >: it puts the command in the background, "+
 			"and neither redirects its output nor reports its exit code; write >FILE 2>&1, or set SHELL=/bin/bash")
+	}
+	if m := typography.FindStringSubmatch(unquoted); m != nil {
+		char, _ := utf8.DecodeRuneInString(m[1] + m[2])
+		p.warn(p.line, fmt.Sprintf("the command has %s (%U), which the shell reads as a letter; it may come from a web page, so type it again", describeTypography(char), char))
 	}
 	if trailingAnnotation.MatchString(command) {
 		p.warn(p.line, "flags after the command have no effect; write the comment on a line of its own, above the job")

@@ -320,7 +320,7 @@ func join(problems []Problem) (err error) {
 
 func TestFilesShareOnlyTheirIDs(t *testing.T) {
 	first := File{Path: "/srv/a", Data: []byte("CRON_TZ=Asia/Tokyo\n@daily root ./report\n# id: sync\n@daily root ./sync\n# id: left\n# highlander: --overlap")}
-	second := File{Path: "/srv/b", Data: []byte("@daily ./clean\n# id: sync\n@daily ./sync\n")}
+	second := File{Path: "/srv/b", Data: []byte("@daily root ./clean\n# id: sync\n@daily root ./sync\n")}
 	tabs := Parse(Options{}, first, second)
 
 	alone, _ := parseFile(second.Data, Options{})
@@ -336,6 +336,38 @@ func TestFilesShareOnlyTheirIDs(t *testing.T) {
 	for i, tab := range tabs {
 		if len(tab.Entries) != 1 || tab.Entries[0].ID != joined.Entries[i].ID {
 			t.Errorf("file %d has %+v, want the id %s as in one file", i, tab, joined.Entries[i].ID)
+		}
+	}
+}
+
+func TestFilesAgreeOnTheUserColumn(t *testing.T) {
+	system := File{Path: "/srv/shop", Data: []byte("@daily root ./report\n")}
+	for _, text := range []string{"@daily restic /usr/local/bin/backup", "@daily borg borg create", "@daily ./clean"} {
+		other := File{Path: "/srv/backup", Data: []byte("\n" + text)}
+		if err := join(Parse(Options{}, other, system)[0].Errors); err == nil || !strings.HasPrefix(err.Error(), "line 2: user: it seems to be missing, while shop has") {
+			t.Errorf("%s: the error is %v", text, err)
+		}
+	}
+
+	restic, empty := File{Data: []byte("@daily restic /usr/local/bin/backup")}, File{Data: []byte("# no job")}
+	if tab := Parse(Options{System: new(true)}, restic, system)[0]; tab.Errors != nil || tab.Entries[0].User != "restic" {
+		t.Errorf("with the answer, the file is %+v", tab)
+	}
+	suite.Must(t, join(Parse(Options{}, empty, system)[0].Errors))
+}
+
+func TestTypographyInACommandIsNamed(t *testing.T) {
+	for command, want := range map[string]string{
+		"/srv/report\u00a0--all":      "a no-break space (U+00A0)",
+		"/srv/report\u2009--all":      "a typographic space (U+2009)",
+		"/srv/\u200breport":           "an invisible character (U+200B)",
+		"/srv/report –all":            "the typographic character – (U+2013)",
+		"/srv/report --title=“Sales”": "the typographic character “ (U+201C)",
+		"/srv/report '1\u00a0km – a' /srv/Peter’s # a\u00a0– b": "",
+	} {
+		err := join(mustParse(t, "0\u00a02 * * *\u00a0"+command).Warnings)
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), "line 1: the command has "+want) {
+			t.Errorf("%q: the warning is %v, want %q", command, err, want)
 		}
 	}
 }

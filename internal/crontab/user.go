@@ -1,6 +1,7 @@
 package crontab
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path"
@@ -121,6 +122,32 @@ func isCommonProgram(word string) bool {
 	return slices.Contains(programs, word) || slices.Contains(programs, strings.TrimRight(word, "0123456789.-"))
 }
 
+// AskForSystem ends an error about a crontab that may or may not have a user column.
+const AskForSystem = "say whether the file has a user column with --system or --system=false"
+
+// cutUserColumns decides once for all files whether they have a user column, and cuts it off. A file that shows
+// none, beside a file that has one, is an error. Its users may be named like programs, such as restic, and those
+// programs would then run as highlander's own user.
+func cutUserColumns(parsers []*parser, opts Options) {
+	var with *parser
+	var without []*parser
+	for _, p := range parsers {
+		switch {
+		case len(p.Entries) == 0:
+		case p.hasUserColumn(opts):
+			p.cutUserColumn()
+			with = cmp.Or(with, p)
+		default:
+			without = append(without, p)
+		}
+	}
+	for _, p := range without {
+		if with != nil {
+			p.fail(p.Entries[0].Line, fmt.Errorf("user: it seems to be missing, while %s has a user column; add it to each line, or give --system if the lines have one", path.Base(with.path)))
+		}
+	}
+}
+
 // hasUserColumn reports whether the file has a user column, judging by all of its entries. It
 // records an error for a line that is ambiguous or contradicts the others.
 func (p *parser) hasUserColumn(opts Options) bool {
@@ -138,7 +165,7 @@ func (p *parser) hasUserColumn(opts Options) bool {
 	case has(certainlyUser):
 		for _, e := range byKind[notUser] {
 			p.fail(e.Line, fmt.Errorf("user: it seems to be missing, while line %d has one; "+
-				"add it, or say whether the file has a user column with --system or --system=false", byKind[certainlyUser][0].Line))
+				"add it, or %s", byKind[certainlyUser][0].Line, AskForSystem))
 		}
 		return true
 
@@ -153,7 +180,7 @@ func (p *parser) hasUserColumn(opts Options) bool {
 	case has(probablyUser):
 		e := byKind[probablyUser][0]
 		first, _ := cutWord(e.Command)
-		p.fail(e.Line, fmt.Errorf("%.40q may be a user or a program; say whether the file has a user column with --system or --system=false", first))
+		p.fail(e.Line, fmt.Errorf("%.40q may be a user or a program; %s", first, AskForSystem))
 	}
 	return false
 }

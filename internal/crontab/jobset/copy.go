@@ -32,11 +32,11 @@ func (s *Set) publishCopy() {
 	// Publish only that the reload has failed, because the error's text may quote secrets from the
 	// file.
 	c.Bad = s.reloadErr != nil
-	c.Stale = s.stale
+	c.CopyFaults = s.faults
 
 	// Crontabs without a name are not compared between nodes, so publish such a copy only if it has a problem.
 	var part hooks.Hint
-	if c.Name != "" || c.Bad || c.Stale || c.Jobs == 0 {
+	if c.Name != "" || c.Bad || c.CopyFaults != (hooks.CopyFaults{}) || c.Jobs == 0 {
 		part.Crontab = &c
 	}
 	s.setHint(part)

@@ -65,9 +65,9 @@ type Set struct {
 	mu      sync.Mutex
 	jobs    []Job // the jobs of the last Update, with ids from JobID; replaced as a whole, never modified
 
-	stale     bool          // guarded by mu; see hooks.CrontabCopy.Stale
-	reloadErr error         // guarded by mu
-	reloaded  chan struct{} // signaled when reloadErr was set
+	faults    hooks.CopyFaults // guarded by mu
+	reloadErr error            // guarded by mu
+	reloaded  chan struct{}    // signaled when reloadErr was set
 
 	monitoring sync.Mutex
 	monitored  map[string]bool // the ids of the jobs in the last call of OnChange
@@ -132,11 +132,11 @@ func (s *Set) SetReloadError(err error) {
 	notify(s.reloaded)
 }
 
-// SetStale sets [hooks.CrontabCopy.Stale] of this node's copy.
-func (s *Set) SetStale(stale bool) {
+// SetFaults publishes the faults of this node's copy.
+func (s *Set) SetFaults(faults hooks.CopyFaults) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.stale = stale
+	s.faults = faults
 	s.publishCopy()
 }
 

@@ -54,6 +54,12 @@ func TestCopiesOfACrontab(t *testing.T) {
 		"stale mount without a name": {members: members{on("a#1", stale(unnamed))}, want: []string{
 			"a: stale crontab, " + staleFileDetail,
 		}},
+		"unread file": {members: members{on("b#1", old), on("c#1", hooks.CrontabCopy{Name: "shop", Jobs: 1, Digest: "bb", Unread: "a.conf"})}, want: []string{
+			`shop: unread crontab, on c: the jobs in "a.conf" do not run; end its name with .cron, or with .disabled; active copy aa (2 jobs) on b; copy bb (1 job) on c`,
+		}},
+		"cron on a standby": {members: members{on("b#1", old), on("c#1", hooks.CrontabCopy{Name: "shop", Jobs: 2, Digest: "aa", Bad: true, InCron: "/etc/cron.d/shop"})}, want: []string{
+			"shop: cron runs it too, on c: remove its jobs from /etc/cron.d/shop",
+		}},
 		"bad holder": {members: members{on("b#1", bad(old))}, failure: &highlander.Failure{Node: "b#1", Stuck: true, Error: "line 2"}, want: []string{
 			"shop: stuck, on b: line 2",
 		}},
@@ -77,7 +83,7 @@ func TestCopiesOfACrontab(t *testing.T) {
 		var got []string
 		for _, p := range assessment.CrontabProblems(nil) {
 			got = append(got, p.String())
-			if !slices.Contains(assessment.Problems, p) || (p.Severity == Warning) != (c.failure == nil) {
+			if !slices.Contains(assessment.Problems, p) || (p.Severity == Error) != (c.failure != nil || p.Kind == InCron) {
 				t.Errorf("%s: %+v has the wrong severity, or is not among %+v", name, p, assessment.Problems)
 			}
 		}

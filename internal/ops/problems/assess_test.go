@@ -245,7 +245,7 @@ func TestIDWithoutAHolderMayBeForgotten(t *testing.T) {
 	name.Checkpoint, line.Checkpoint = []byte("crontab 1\n"), job(`"origin":{"crontab":"shop"}`).Checkpoint
 	ids := []highlander.IDStatus{name, line, vacant("tom's job"), running("alone", "a#1", "")}
 
-	expectLines(t, problems(ids), Problem.ForgetCommand, "highlander forget shop", "", `highlander forget -- 'tom'\''s job'`, "")
+	expectLines(t, problems(ids), Problem.ForgetCommand, "highlander forget shop", "", `highlander forget 'tom'\''s job'`, "")
 	expectLines(t, problems(append(ids, vacant("more"))), Problem.ForgetCommand, "highlander forget ID", "")
 	paused := highlander.Report{IDs: ids[:1], Pause: highlander.Pause{Cause: "the server refuses writes"}}
 	expectLines(t, Assess(paused, night).Problems, Problem.ForgetCommand, "", "")

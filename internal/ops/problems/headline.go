@@ -59,6 +59,8 @@ func (p Problem) verdict() string {
 		return "Work may have stopped"
 	case p.Kind == CrashLoop: // the child may be running at this moment
 		return "Work keeps failing"
+	case p.Kind == InCron:
+		return "Work is being done twice"
 	case p.Kind == InterruptedOften:
 		return "Work keeps stopping"
 	}

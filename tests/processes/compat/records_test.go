@@ -131,7 +131,7 @@ func TestNamesOfProblemsStay(t *testing.T) {
 		problems.NoSpareHost: "no spare host", problems.SkipsTicks: "keeps skipping ticks", problems.LongQueued: "queued too long",
 		problems.NotifyFails: "notify fails", problems.StaleCrontab: "stale crontab",
 		problems.InterruptedOften: "keeps being interrupted", problems.Interrupted: "interrupted repeatedly",
-		problems.SharedID: "id is shared",
+		problems.SharedID: "id is shared", problems.InCron: "cron runs it too", problems.UnreadFile: "unread crontab",
 	} {
 		if string(got) != want {
 			t.Errorf("the problem %q is now %q", want, got)

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"highlander/internal/hooks"
 )
 
 func crontabAt(path string) *File {
@@ -38,6 +40,89 @@ func TestDirectoryHasTheFilesThatCronWouldRead(t *testing.T) {
 	}
 	if !slices.EqualFunc(warnings, skipped, func(w Warning, name string) bool { return w.File == dir+"/"+name }) {
 		t.Errorf("the warnings are %q, want %q", warnings, skipped)
+	}
+}
+
+func TestUnreadFileWithJobsIsReportedUnlessItIsALeftover(t *testing.T) {
+	const job = "# the backup\nA=b\n30 2 * * * root ./backup\n"
+	for _, c := range []struct {
+		name, text string
+		isReported bool
+	}{
+		{"backup.conf", job, true},
+		{"shop.example.com", job, true},
+		{"notes.txt", "The backup runs at 2:30.\n# @daily ./old\n", false},
+		{"shop~", job, false},
+		{"#shop#", job, false},
+		{"shop.disabled", job, false},
+		{"shop.bak.20270101", job, false},
+		{"shop.dpkg-dist", job, false},
+		{"shop.cron.rpmnew", job, false},
+		{"README.md", job, false},
+	} {
+		dir := t.TempDir()
+		writeFile(t, dir+"/"+c.name, c.text)
+		file := crontabAt(dir)
+		content, err := file.Load()
+		must(t, err)
+		if got := file.findUnread(content); (got == c.name) != c.isReported {
+			t.Errorf("with %s, the unread file is %q", c.name, got)
+		}
+	}
+}
+
+func TestRenamedFileIsReportedUntilItIsReadAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		writeFile(t, dir+"/backup", "@daily true\n")
+		f := follow(t, dir)
+
+		must(t, os.Rename(dir+"/backup", dir+"/backup.conf"))
+		f.expect(11*time.Second, 0, hooks.CopyFaults{Unread: "backup.conf"})
+		must(t, os.Rename(dir+"/backup.conf", dir+"/backup.cron"))
+		f.expect(2*time.Second, 1, hooks.CopyFaults{})
+	})
+}
+
+// follower has what a reloader has reported.
+type follower struct {
+	t      *testing.T
+	jobs   []Job
+	err    error
+	faults hooks.CopyFaults
+}
+
+// follow starts a reloader in a synctest bubble.
+func follow(t *testing.T, path string) *follower {
+	file, f := crontabAt(path), &follower{t: t}
+	content, err := file.Load()
+	must(t, err)
+	f.jobs, _, err = file.Parse(content)
+	must(t, err)
+	r := NewReloader(file, content, f.jobs, slog.New(slog.DiscardHandler),
+		func(jobs []Job) { f.jobs = jobs }, func(err error) { f.err = err }, func(faults hooks.CopyFaults) { f.faults = faults })
+	go r.Run(t.Context(), nil)
+	synctest.Wait()
+	return f
+}
+
+func (f *follower) expect(after time.Duration, jobs int, faults hooks.CopyFaults) {
+	f.t.Helper()
+	if synctest.Sleep(after); len(f.jobs) != jobs || f.faults != faults {
+		f.t.Errorf("there are %d jobs with the faults %+v, want %d with %+v", len(f.jobs), f.faults, jobs, faults)
+	}
+}
+
+func TestDirectoryWithTooManyNamesIsRefused(t *testing.T) {
+	dir := t.TempDir()
+	for i := range maxNames {
+		must(t, os.Symlink("gone", fmt.Sprintf("%s/%d.log", dir, i)))
+	}
+	_, err := crontabAt(dir).Load()
+	must(t, err)
+	writeFile(t, dir+"/.one-more", "")
+	if _, err := crontabAt(dir).Load(); !strings.Contains(fmt.Sprint(err), "has more than 2000 entries") {
+		t.Errorf("the error is %v", err)
 	}
 }
 
@@ -79,7 +164,7 @@ func TestLargeDirectoryIsFollowed(t *testing.T) {
 		content, err := file.Load()
 		must(t, err)
 		updates := make(chan []Job)
-		reloader := NewReloader(file, content, slog.New(slog.DiscardHandler), func(jobs []Job) { updates <- jobs }, func(error) {}, nil)
+		reloader := NewReloader(file, content, nil, slog.New(slog.DiscardHandler), func(jobs []Job) { updates <- jobs }, func(error) {}, nil)
 		go reloader.Run(t.Context(), nil)
 
 		for _, step := range []struct {

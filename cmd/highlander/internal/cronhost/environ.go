@@ -2,18 +2,66 @@ package cronhost
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
 	"os"
 	"os/user"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
+
+	"highlander/internal/connect/smallfile"
 )
 
 // Environ returns the variables that a run of the job gets from this host, to which Env is added. Of several
 // values for a name, the last counts.
 func (j *Job) Environ() []string {
-	text, _ := os.ReadFile("/etc/environment") // as under cron, it is optional, and is read for each run
-	return slices.Concat(parseEnvironment(string(text)), j.inherited(), []string{"HOME=" + ownHome()})
+	host, _ := readEnvironment() // the start has checked the file, so there are earlier values
+	return slices.Concat(host, j.inherited(), []string{"HOME=" + ownHome()})
+}
+
+// CheckEnvironment refuses to run jobs without the variables that cron would give them. With an empty variable,
+// "rm -r $BASE/old" deletes other files.
+func CheckEnvironment() error {
+	if _, err := readEnvironment(); err != nil {
+		return fmt.Errorf("jobs need the variables of /etc/environment (%w); let this user read it, or run highlander as root with a user column", err)
+	}
+	return nil
+}
+
+// environmentFile is one version of /etc/environment.
+type environmentFile struct {
+	info      fs.FileInfo
+	variables []string
+}
+
+var lastEnvironment atomic.Pointer[environmentFile]
+
+// readEnvironment returns the variables of /etc/environment. As under cron, the file is optional, and an edit
+// applies to the next run. It is parsed only when it has changed. With an error, the last variables are returned.
+func readEnvironment() ([]string, error) {
+	path, last := filepath.Join(hostRoot, "etc/environment"), cmp.Or(lastEnvironment.Load(), new(environmentFile))
+	info, err := os.Stat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist), err == nil && info.Mode()&fs.ModeDevice != 0: // such as a mount of /dev/null
+		return nil, nil
+	case err == nil && os.SameFile(info, last.info) && isUnchanged(info, last.info):
+		return last.variables, nil
+	}
+	text, err := smallfile.ReadRaw(path, maxSize)
+	if err != nil {
+		return last.variables, err
+	}
+	file := &environmentFile{info, parseEnvironment(string(text))}
+	lastEnvironment.Store(file)
+	return file.variables, nil
+}
+
+func isUnchanged(now, earlier fs.FileInfo) bool {
+	return now.ModTime().Equal(earlier.ModTime()) && now.Size() == earlier.Size() && now.Mode() == earlier.Mode()
 }
 
 // inherited returns the variables that the job gets from highlander. A job of another user gets only those

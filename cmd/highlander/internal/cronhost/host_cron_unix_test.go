@@ -3,24 +3,39 @@
 package cronhost
 
 import (
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"highlander/internal/hooks"
 )
 
+// fakeHost makes a new directory the root of the host, and returns a function that writes a file there.
+func fakeHost(t *testing.T) (write func(name, text string)) {
+	hostRoot = t.TempDir()
+	t.Cleanup(func() { hostRoot = "/" })
+	return func(name, text string) { writeFile(t, filepath.Join(hostRoot, name), text) }
+}
+
+// fakeCronHost is like fakeHost, with Debian's daemon. The command crontab prints the crontab of root.
+func fakeCronHost(t *testing.T) (write func(name, text string)) {
+	write = fakeHost(t)
+	write("run/crond.pid", "42\n")
+	write("proc/42/comm", "cron\n")
+	write("bin/crontab", "#!/bin/sh\ncat '"+hostRoot+"/var/spool/cron/crontabs/root'\n")
+	t.Setenv("PATH", hostRoot+"/bin:"+os.Getenv("PATH"))
+	return write
+}
+
 func TestFileThatARunningCronReadsIsFound(t *testing.T) {
-	root := t.TempDir()
-	write := func(name, text string) {
-		path := filepath.Join(root, name)
-		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	reads := func(name string) bool { return findCronDaemon(root).check(filepath.Join(root, name)) != nil }
+	write := fakeHost(t)
+	root := hostRoot
+	reads := func(name string) bool { return findCronDaemon().check(filepath.Join(root, name)) != nil }
 
 	want := map[string]bool{
 		"etc/crontab": true, "etc/cron.d/shop": true, "var/spool/cron/crontabs/root": true, "srv/linked": true,
@@ -55,5 +70,97 @@ func TestFileThatARunningCronReadsIsFound(t *testing.T) {
 		if got := reads(name); got != want {
 			t.Errorf("%s: %t", name, got)
 		}
+	}
+	if err := findCronDaemon().check(root + "/etc/crontab"); !strings.Contains(fmt.Sprint(err), "move only your lines") {
+		t.Errorf("the remedy for /etc/crontab is %v", err)
+	}
+
+	write("proc/42/comm", "crond\n")
+	if !reads("etc/cron.d/shop.off") {
+		t.Error("cronie skips a name with a dot")
+	}
+	write("proc/42/comm", "cron\n")
+	must(t, os.Rename(root+"/run/crond.pid", root+"/run/cron.pid"))
+	if !reads("etc/cron.d/shop.off") {
+		t.Error("SUSE's cronie skips a name with a dot")
+	}
+}
+
+func TestCopyOfAJobThatCronRunsIsRefused(t *testing.T) {
+	for _, c := range []struct{ name, text, want string }{
+		{"etc/cron.d/shop", "MAILTO=ops\n30  2 * * *\troot  /srv/report --all\n", "/etc/cron.d/shop,"},
+		{"etc/crontab", "61 * * * * root bad\n30 2 * * * www-data /srv/report --all\n", "/etc/crontab,"},
+		{"var/spool/cron/crontabs/root", "30 2 * * * /srv/report --all\n", ` -e",`},
+		{"var/spool/cron/crontabs/root.bak", "30 2 * * * /srv/report --all\n", ""},
+		{"etc/cron.d/shop.disabled", "30 2 * * * root /srv/report --all\n", ""},
+		{"etc/cron.d/shop", "# 30 2 * * * root /srv/report --all\n", ""},
+		{"etc/cron.d/shop", "30 3 * * * root /srv/report --all\n", ""},
+		{"etc/cron.d/shop", "30 2 * * * root /srv/report --all # on each host\n", ""},
+	} {
+		write := fakeCronHost(t)
+		write(c.name, c.text)
+		write("srv/shop.crontab", "\n30 2 * * * /srv/report --all\n")
+		file := crontabAt(hostRoot + "/srv/shop.crontab")
+		content, err := file.Load()
+		must(t, err)
+		if _, _, err := file.Parse(content); (err == nil) != (c.want == "") || err != nil && (!strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), "line 2: ")) {
+			t.Errorf("%s with %q: the error is %v, want %q", c.name, c.text, err, c.want)
+		}
+
+		job := Job{Schedule: "30 2 * * *"}
+		job.Command.Args = []string{"/srv/report", "--all"}
+		if err := CheckCronDaemon(job); (err == nil) != (c.want == "") {
+			t.Errorf("%s with %q: the error of a single job is %v", c.name, c.text, err)
+		}
+
+		file.CheckOnly = true // the guide has users check a copy while cron still runs the original
+		if _, warnings, err := file.Parse(content); err != nil || strings.Contains(fmt.Sprint(warnings), "runs the same job") != (c.want != "") {
+			t.Errorf("%s with %q: a check has the error %v, and the warnings %q", c.name, c.text, err, warnings)
+		}
+	}
+}
+
+func TestRunningNodeReportsAJobThatCronGetsLater(t *testing.T) {
+	write := fakeCronHost(t)
+	synctest.Test(t, func(t *testing.T) {
+		write("srv/shop.crontab", "@daily /srv/a\n")
+		f := follow(t, hostRoot+"/srv/shop.crontab")
+
+		write("etc/cron.d/shop", "@daily root /srv/a\n@daily root /srv/b\n")
+		f.expect(hostCheckInterval+time.Second, 1, hooks.CopyFaults{InCron: hostRoot + "/etc/cron.d/shop"})
+		must(t, f.err) // there was nothing to reload
+		write("etc/cron.d/shop", "@daily root /srv/b\n")
+		f.expect(cronCheckInterval, 1, hooks.CopyFaults{})
+
+		// An added line waits until cron no longer has it.
+		write("srv/shop.crontab", "@daily /srv/a\n@daily /srv/b\n")
+		if f.expect(time.Minute, 1, hooks.CopyFaults{}); f.err == nil {
+			t.Error("the reload was not refused")
+		}
+		write("etc/cron.d/shop", "")
+		f.expect(cronCheckInterval, 2, hooks.CopyFaults{})
+		must(t, f.err)
+	})
+}
+
+func TestEnvironmentFileIsRefusedUnlessItCanBeRead(t *testing.T) {
+	write := fakeHost(t)
+	valueOfBase := func() string { return strings.Join(new(Job).Environ()[:1], "") }
+	must(t, CheckEnvironment())
+
+	write("etc/environment", "BASE=/srv\n")
+	must(t, CheckEnvironment())
+	parsed := lastEnvironment.Load()
+	if got := valueOfBase(); got != "BASE=/srv" || lastEnvironment.Load() != parsed {
+		t.Errorf("a run gets %s, and has parsed the file again: %t", got, lastEnvironment.Load() != parsed)
+	}
+	write("etc/environment", "BASE=/srv/shop\n")
+	if got := valueOfBase(); got != "BASE=/srv/shop" {
+		t.Errorf("after an edit, a run gets %s", got)
+	}
+
+	write("etc/environment", strings.Repeat("#", maxSize+1))
+	if got, err := valueOfBase(), CheckEnvironment(); got != "BASE=/srv/shop" || err == nil {
+		t.Errorf("with a file that cannot be read, a run gets %s, and a start the error %v", got, err)
 	}
 }

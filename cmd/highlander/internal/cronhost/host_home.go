@@ -4,103 +4,128 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
 	"highlander/cmd/highlander/internal/shell"
 	"highlander/cmd/highlander/internal/workdir"
 	"highlander/internal/base/safeerr"
+	"highlander/internal/base/shellword"
 	"highlander/internal/crontab"
 )
 
-// checkWorkDir refuses a line that may be written for either directory: cron starts it in the home, and
-// highlander, like supercronic, in its own. In the wrong one, "find tmp -delete" destroys other files.
+// checkWorkDir refuses a line that deletes by a relative path, and may be written for either directory: cron starts
+// it in the home, and highlander, like supercronic, in its own. In the wrong one, "find tmp -delete" destroys other
+// files. The verdict does not depend on what the directories contain, so a crontab that has started starts again.
 func checkWorkDir(entry crontab.Entry) error {
-	home := ownHome()
-	if entry.User != "" || entry.Getenv("HOME") != "" || home == "/" { // a container gives / to a user without a home
+	if entry.User != "" || entry.Getenv("HOME") != "" {
 		return nil
 	}
-	path := pathInHome(entry.Command, home)
-	if path == "" {
+	path, home := deletedRelativePath(entry.Command), ownHome()
+	if path == "" || home == "/" || isWorkDir(home) { // a container gives / to a user without a home
 		return nil
 	}
-	return fmt.Errorf("line %d: %q exists in %s, where cron would start the job, but highlander starts it in %s; write HOME=%[3]s above the line, or begin the command with: cd %[4]s &&",
-		entry.Line, safeerr.Line(path, 80), home, workdir.Name())
+	cd := "cd " + strings.ReplaceAll(shellword.Quote(workdir.Name()), "%", `\%`)
+	return crontab.Problem{Line: entry.Line, Text: fmt.Sprintf("it deletes by the relative path %q; cron would start it in %s, but highlander starts it in %s; "+
+		"write HOME=%[2]s above the line, or begin the command with: %[4]s &&", safeerr.Line(path, 80), home, workdir.Name(), cd)}
 }
 
-var (
-	// fileTools have no subcommands. After another program, a plain word need not be a path, as in "restic backup".
-	fileTools = strings.Fields("cat cd cp find gzip mkdir mv rm rsync tar touch")
+// isWorkDir reports whether dir is highlander's directory, perhaps through a link such as /home.
+func isWorkDir(dir string) bool {
+	if filepath.Clean(dir) == workdir.Name() { // spares a home that hangs
+		return true
+	}
+	named, _ := os.Stat(dir) // after an error, no file is the same
+	own, _ := os.Stat(".")
+	return os.SameFile(named, own)
+}
 
-	// The rest of a command after one of elsewhereAfter is not about this directory, and the word after
-	// one of patternAfter is not a path. Nor is the "." of one of textTools.
-	elsewhereAfter = strings.Fields("-C docker kubectl podman ssh")
-	patternAfter   = strings.Fields("--exclude -iname -name -path")
-	textTools      = strings.Fields("cut grep jq tr yq")
-)
-
-// pathInHome returns the first relative path of a shell command that leads to one file from the home, and to
-// another or none from the working directory. It returns "" if there is no such path up to the first cd.
-func pathInHome(line, home string) string {
-	for _, command := range shell.Commands(line) {
-		program, previous := "", ""
-		for i, word := range command.Args {
-			if i == 0 {
-				program = filepath.Base(word.Text)
-			}
-			isPattern := slices.Contains(patternAfter, previous) || word.Text == "." && slices.Contains(textTools, program)
-			if !isPattern && (i > 0 || strings.Contains(word.Text, "/")) {
-				isPath := strings.ContainsAny(word.Text, "/.*") || slices.Contains(fileTools, program)
-				if path := differingPath(patternOf(word), home, isPath); path != "" {
+// deletedRelativePath returns the first relative path by which a shell command deletes files, before it has
+// changed to a definite directory. It returns "" if there is none.
+func deletedRelativePath(line string) string {
+	for _, pipeline := range shell.Pipelines(line) {
+		feedsRm := slices.ContainsFunc(pipeline, func(c shell.Command) bool {
+			args := shell.Unwrap(c.Texts())
+			return len(args) > 0 && filepath.Base(args[0]) == "xargs" && slices.ContainsFunc(args, func(arg string) bool { return filepath.Base(arg) == "rm" })
+		})
+		for _, command := range pipeline {
+			if script, ok := shell.ScriptOf(command.Texts()); ok && !runsElsewhere(command.Texts()) {
+				if path := deletedRelativePath(script); path != "" {
 					return path
 				}
 			}
-			if previous = word.Text; slices.Contains(elsewhereAfter, filepath.Base(previous)) {
-				break
+			args := shell.Unwrap(command.Texts())
+			if len(args) == 0 {
+				continue
 			}
-		}
-		if program == "cd" {
-			break
-		}
-		for _, file := range command.Files {
-			if path := differingPath(patternOf(file), home, true); path != "" {
-				return path
+			if args[0] == "cd" && !slices.ContainsFunc(operands(args[1:], nil), isRelative) {
+				return ""
+			}
+			paths := deletedPaths(filepath.Base(args[0]), args[1:], feedsRm)
+			if i := slices.IndexFunc(paths, isRelative); i >= 0 {
+				return paths[i]
 			}
 		}
 	}
 	return ""
 }
 
-// patternOf returns the glob pattern of the files that a word uses: its directory, if the rest varies. It returns ""
-// for a pattern in quotes, which only the program reads.
-func patternOf(word shell.Word) string {
-	switch i := strings.IndexAny(word.Text, "*?$`"); {
-	case i >= 0 && strings.Contains(word.Text[:i], "/"):
-		return word.Text[:strings.LastIndex(word.Text[:i], "/")+1]
-	case i >= 0 && word.IsLiteral:
-		return ""
-	}
-	return word.Text
+// runsElsewhere reports whether the script of a command is not for a shell in this directory, as with ssh or psql.
+func runsElsewhere(args []string) bool {
+	args = shell.Unwrap(args)
+	return len(args) > 1 && !slices.Contains([]string{"sh", "bash", "dash", "ash", "ksh", "zsh"}, filepath.Base(args[0]))
 }
 
-// differingPath returns a relative path that matches pattern in the home, and is not the same file in the
-// working directory. Unless isPath is set, it must exist in both.
-func differingPath(pattern, home string, isPath bool) string {
-	if pattern == "" || filepath.IsAbs(pattern) {
-		return ""
+var (
+	findOption     = regexp.MustCompile(`^-(?:[HLP]|O\d)$`)
+	findExpression = regexp.MustCompile(`^[-(!]`)
+
+	// rsyncOptionWithValue matches the options of rsync that take the next argument as their value.
+	rsyncOptionWithValue = regexp.MustCompile(`^-[a-zA-Z]*[efBMT]$|^--(?:(?:ex|in)clude|filter|rsh|suffix|bwlimit|port|chmod|chown|\w*timeout|max-delete|` +
+		`[\w-]+-(?:from|file|path|dest|dir|size|format|level|choice))$`)
+	remotePath = regexp.MustCompile(`^[^/]*:`)
+)
+
+// deletedPaths returns the paths that decide what a program deletes. feedsRm says that its output goes to "xargs rm".
+func deletedPaths(program string, args []string, feedsRm bool) []string {
+	hasOption := func(prefix string) bool {
+		return slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, prefix) })
 	}
-	matches, _ := filepath.Glob(filepath.Join(home, pattern)) // a word need not be a valid pattern
-	for _, match := range matches {
-		path, _ := filepath.Rel(home, match)     // match is built on home
-		if path[0] == '.' && pattern[0] == '*' { // unlike Glob, a shell skips hidden files
-			continue
+	var paths []string
+	switch {
+	case program == "rm":
+		return operands(args, nil)
+	case program == "rsync" && hasOption("--del"): // a wrong source empties the destination
+		return slices.DeleteFunc(operands(args, rsyncOptionWithValue), remotePath.MatchString)
+	case program == "find" && (feedsRm || hasOption("-delete") || hasOption("-exec")):
+		paths = slices.DeleteFunc(slices.Clone(args), findOption.MatchString)
+		if end := slices.IndexFunc(paths, findExpression.MatchString); end >= 0 {
+			paths = paths[:end]
 		}
-		there, errThere := os.Stat(match)
-		workdir.Follow(path)
-		here, errHere := os.Stat(path)
-		if errThere == nil && (isPath || errHere == nil) && !os.SameFile(here, there) {
-			return path
-		}
+	case program == "ls" && feedsRm:
+		paths = operands(args, nil)
+	default:
+		return nil
 	}
-	return ""
+	if len(paths) == 0 {
+		return []string{"."}
+	}
+	return paths
 }
+
+// operands returns the arguments that are neither options nor their values. optionWithValue may be nil.
+func operands(args []string, optionWithValue *regexp.Regexp) (found []string) {
+	for i := 0; i < len(args); i++ {
+		switch {
+		case optionWithValue != nil && optionWithValue.MatchString(args[i]):
+			i++
+		case !strings.HasPrefix(args[i], "-"):
+			found = append(found, args[i])
+		}
+	}
+	return found
+}
+
+// isRelative reports whether a path is certainly relative. One that begins with an expansion may be absolute.
+func isRelative(path string) bool { return path != "" && !strings.ContainsAny(path[:1], "/~$`") }

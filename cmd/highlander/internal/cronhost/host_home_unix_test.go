@@ -3,98 +3,77 @@
 package cronhost
 
 import (
-	"context"
-	"log/slog"
+	"fmt"
 	"os"
 	"strings"
 	"testing"
-	"testing/synctest"
 
+	"highlander/cmd/highlander/internal/workdir"
 	"highlander/internal/crontab"
 )
 
-func TestRelativePathInTheHomeIsRefused(t *testing.T) {
-	home, app := t.TempDir(), t.TempDir()
-	for _, name := range []string{"tmp/a", "bin/mine", "backup/a", "old.log", "site/a", "out", ".profile"} {
-		writeFile(t, home+"/"+name, "")
-	}
-	for _, name := range []string{"tmp/a", "bin/rails", "report", "shared/a"} {
-		writeFile(t, app+"/"+name, "")
-	}
-	must(t, os.Symlink(app+"/shared", home+"/shared"))
-	t.Setenv("HOME", home)
-	t.Chdir(app)
-
+func TestCommandThatDeletesByARelativePathIsRecognized(t *testing.T) {
 	for command, want := range map[string]string{
-		"find tmp -mtime +7 -delete":          "tmp",
-		`find "tmp" -delete`:                  "tmp",
-		"purge tmp":                           "tmp",
-		"/bin/rm -r backup":                   "backup",
-		"find . -delete":                      ".",
-		"bin/mine":                            "bin/mine",
-		"true;./bin/mine":                     "bin/mine",
-		"rm -f *.log":                         "old.log",
-		"rm -f tmp/*.gone":                    "tmp",
-		"pg_dump >backup/$(date +%F).sql":     "backup",
-		"date >>out":                          "out",
-		"cd site; rm -r cache":                "site",
-		". .profile; true":                    ".profile",
-		"ssh db dump >out":                    "out",
-		"ssh db true; rm -r tmp":              "tmp",
-		"curl -s db | jq . | grep -q .":       "",
-		"tar czf /x -C /srv/data . tmp":       "",
-		"find /srv -name tmp":                 "",
-		"ssh db rm -r tmp":                    "",
-		"docker exec web bin/mine":            "",
-		"rm -r tmp; echo 'unclosed":           "",
-		"rm *file":                            "",
-		"./report":                            "",
-		"bin/rails runner Report":             "",
-		"restic backup /srv":                  "",
-		"true && tmp --all":                   "",
-		"find shared/ -delete":                "",
-		"cd /srv && find tmp -delete":         "",
-		"cd ~ && find . -delete":              "",
-		". /etc/profile; find /tmp ~/tmp":     "",
-		"find /srv -name '*.log' 2>&1 # tmp":  "",
-		`psql -c "vacuum tmp" ""; ls $HOME/*`: "",
-	} {
-		err := checkWorkDir(crontab.Entry{Line: 1, Command: command})
-		if (err == nil) != (want == "") || err != nil && !strings.HasPrefix(err.Error(), `line 1: "`+want+`" exists in `+home) {
-			t.Errorf("%s: error %v, want the path %q", command, err, want)
-		}
-	}
+		"find tmp -mtime +7 -delete":                     "tmp",
+		`find "my tmp" -exec rm {} +`:                    "my tmp",
+		"find -L /srv tmp -delete":                       "tmp",
+		"find -name '*.log' -delete":                     ".",
+		"/bin/rm -r backup":                              "backup",
+		"rm -f /tmp/a *.log":                             "*.log",
+		`rm -r "old/$DAY"`:                               "old/$DAY",
+		"sudo -u app nice rm -r tmp":                     "tmp",
+		"flock /run/lock/a -c 'rm -r tmp'":               "tmp",
+		"bash -lc 'true && rm -r tmp'":                   "tmp",
+		"if true; then rm old; fi":                       "old",
+		"cd site; rm -r cache":                           "cache",
+		"ssh db true; rm -r tmp":                         "tmp",
+		"find tmp -print0 | xargs -0 rm -f":              "tmp",
+		"ls -t | tail -n +8 | xargs rm":                  ".",
+		"rsync --delete -e ssh data/ backup:/data":       "data/",
+		"rsync -a --delete-after /srv/data/ mirror/data": "mirror/data",
 
-	const command = "find tmp . -delete"
-	must(t, checkWorkDir(crontab.Entry{Command: command, Env: []string{"HOME=" + app}}))
-	must(t, checkWorkDir(crontab.Entry{Command: command, User: "root"}))
-	for _, home := range []string{"/", app} {
-		t.Setenv("HOME", home)
-		must(t, checkWorkDir(crontab.Entry{Command: command}))
+		"./backup.sh >> cron.log":                                 "",
+		"tar --directory=/srv -czf /backup/srv.tgz .":             "",
+		"find tmp -name '*.log' | wc -l; find /tmp | xargs rm":    "",
+		"find /srv -name tmp -execdir rm old {} +":                "",
+		"find /srv -type f | xargs -I{} rm {}":                    "",
+		"rm -f /tmp/a ~/b $DIR/c \"$(mktemp)\" `pwd`/d 2>err.log": "",
+		"rsync -a data/ backup:/data":                             "",
+		"rsync -aze ssh --delete --exclude tmp /srv/ backup:data": "",
+		"cd /srv && find tmp -delete":                             "",
+		"cd; rm -r tmp":                                           "",
+		`cd "$APP" && cd site && rm -r cache`:                     "",
+		"ssh db rm -r tmp":                                        "",
+		"ssh db sh -c 'rm -r tmp'":                                "",
+		"docker exec web rm -r tmp":                               "",
+		"docker rm old; git rm a # rm b":                          "",
+		"rm -r tmp; echo 'unclosed":                               "",
+	} {
+		if got := deletedRelativePath(command); got != want {
+			t.Errorf("%s: the path is %q, want %q", command, got, want)
+		}
 	}
 }
 
-func TestRunningNodeReportsARefusalThatTheHostCauses(t *testing.T) {
-	home := t.TempDir()
-	t.Setenv("HOME", home)
-	t.Chdir(t.TempDir())
-	writeFile(t, "crontab", "@daily date >report.csv && cp report.csv ~/\n")
-	file := crontabAt("crontab")
-	content, err := file.Load()
-	must(t, err)
+func TestDeletionNeedsADirectoryUnlessHighlanderStartsInTheHome(t *testing.T) {
+	app, home := t.TempDir()+"/my 100% app", t.TempDir()
+	must(t, os.Mkdir(app, 0o700))
+	must(t, os.Symlink(app, home+"/link"))
+	t.Chdir(app)
+	workdir.Init(app)
+	t.Cleanup(func() { workdir.Init("") })
 
-	synctest.Test(t, func(t *testing.T) {
-		reports := make(chan error)
-		r := NewReloader(file, content, slog.New(slog.DiscardHandler), func([]Job) {}, func(err error) { reports <- err }, nil)
-		ctx, cancel := context.WithTimeout(t.Context(), 3*hostCheckInterval)
-		defer cancel()
-		go r.Run(ctx, nil)
+	const command = "find tmp -delete"
+	t.Setenv("HOME", home+"/missing") // the verdict needs no file
+	remedy := "cd '" + strings.Replace(app, "%", `\%`, 1) + "' &&"
+	if err := fmt.Sprint(checkWorkDir(crontab.Entry{Line: 3, Command: command})); !strings.HasPrefix(err, `line 3: it deletes by the relative path "tmp"`) || !strings.HasSuffix(err, remedy) {
+		t.Errorf("the error is %s", err)
+	}
 
-		writeFile(t, home+"/report.csv", "")
-		if err := <-reports; err == nil || !strings.Contains(err.Error(), `"report.csv" exists`) {
-			t.Errorf("the report is %v, want the refusal", err)
-		}
-		must(t, os.Remove(home+"/report.csv"))
-		must(t, <-reports)
-	})
+	must(t, checkWorkDir(crontab.Entry{Command: command, Env: []string{"HOME=" + app}}))
+	must(t, checkWorkDir(crontab.Entry{Command: command, User: "root"}))
+	for _, home := range []string{"/", app, app + "/", home + "/link"} {
+		t.Setenv("HOME", home)
+		must(t, checkWorkDir(crontab.Entry{Command: command}))
+	}
 }

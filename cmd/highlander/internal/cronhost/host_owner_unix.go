@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"syscall"
 
+	"highlander/internal/base/shellword"
 	"highlander/internal/sys/container"
 )
 
@@ -50,12 +51,12 @@ func exposureOf(path string, info fs.FileInfo) string {
 		if mode&fs.ModeSymlink != 0 {
 			chown = "chown -h"
 		}
-		return fmt.Sprintf("%s belongs to uid %d, who could run commands as root; start highlander as that user, mount the file read-only if this is a container, or run: %s root %[1]s", path, stat.Uid, chown)
+		return fmt.Sprintf("%s belongs to uid %d, who could run commands as root; start highlander as that user, mount the file read-only if this is a container, or run: %s root %s", path, stat.Uid, chown, shellword.Operand(path))
 	case !isRoot && stat.Uid != 0 && int(stat.Uid) != os.Geteuid() && isInPublicDirectory(path):
 		return fmt.Sprintf("%s belongs to uid %d, and all users can write its directory; move it to a directory that they cannot write", path, stat.Uid)
 	case mode&fs.ModeSymlink != 0: // its mode means nothing
 	case mode&0o002 != 0, mode&0o020 != 0 && !isTrusted(stat.Gid, "SUDO_GID"):
-		return fmt.Sprintf("%s has the mode %04o, so other users could run commands as highlander's user; run: chmod go-w %[1]s", path, mode.Perm())
+		return fmt.Sprintf("%s has the mode %04o, so other users could run commands as highlander's user; run: chmod go-w %s", path, mode.Perm(), shellword.Operand(path))
 	}
 	return ""
 }

@@ -13,29 +13,33 @@ import (
 var builtins = strings.Fields(`. : alias builtin cd command echo eval exec exit false hash kill printf pwd read set shopt source test
 	trap true type ulimit umask unset wait`)
 
-// MissingProgram returns the first program of a shell command, after any change of directory, and whether it is
-// certainly missing or not executable. path is the command's PATH.
-func MissingProgram(command, path string) (program string, missing bool) {
-	commands := shell.Commands(command)
-	if len(commands) > 1 && len(commands[0].Args) == 2 && commands[0].Args[0].Text == "cd" {
-		commands = commands[1:]
+// MissingProgram returns a program of a shell command that is certainly missing or not executable, or "". It looks
+// only at what runs in any case: the first pipeline, after any change of directory. path is the command's PATH.
+// isInWorkDir says that the command starts in highlander's directory, so that a relative path can be checked.
+func MissingProgram(command, path string, isInWorkDir bool) string {
+	pipelines := shell.Pipelines(command)
+	if len(pipelines) > 1 && slices.Index(pipelines[0][0].Texts(), "cd") == 0 {
+		pipelines, isInWorkDir = pipelines[1:], false
 	}
-	if len(commands) == 0 || len(commands[0].Args) == 0 {
-		return "", false
-	}
-	first := commands[0]
-	if !first.Args[0].IsLiteral || slices.Contains(first.Variables, "PATH") {
-		return "", false
+	if len(pipelines) == 0 {
+		return ""
 	}
 
-	program = first.Args[0].Text
-	switch {
-	case strings.HasPrefix(program, "/"):
-		return program, !isExecutable(program)
-	case strings.Contains(program, "/"), slices.Contains(builtins, program), path == "":
-		return program, false
+	isMissing := func(program string) bool {
+		switch {
+		case strings.Contains(program, "/"):
+			return (filepath.IsAbs(program) || isInWorkDir) && !isExecutable(program)
+		case slices.Contains(builtins, program), path == "":
+			return false
+		}
+		return !slices.ContainsFunc(filepath.SplitList(path), func(dir string) bool { return isExecutable(filepath.Join(dir, program)) })
 	}
-	return program, !slices.ContainsFunc(filepath.SplitList(path), func(dir string) bool { return isExecutable(filepath.Join(dir, program)) })
+	for _, c := range pipelines[0] {
+		if len(c.Args) > 0 && c.Args[0].IsLiteral && !slices.Contains(c.Variables, "PATH") && isMissing(c.Args[0].Text) {
+			return c.Args[0].Text
+		}
+	}
+	return ""
 }
 
 func isExecutable(file string) bool { return lookPath(file) == nil }

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 	_ "time/tzdata"
 
 	"highlander/internal/test/suite"
@@ -97,6 +99,8 @@ func TestScheduleNeedsAZoneOnlyIfItsTicksWouldDiffer(t *testing.T) {
 		{"Asia/Kolkata", "*/5 * * * *", false},
 		{"Asia/Kolkata", "@every 24h", false},
 		{"Europe/Berlin", "17 * * * *", false},
+		{"Europe/Berlin", "5 0-23 * * *", false},
+		{"America/New_York", "5 0-23 * * *", false},
 		{"Europe/Berlin", "0 */2 * * *", true}, // only in winter
 		{"Europe/London", "0 7 * * *", true},   // only in summer
 		{"Africa/Abidjan", "0 7 * * *", false},
@@ -106,9 +110,14 @@ func TestScheduleNeedsAZoneOnlyIfItsTicksWouldDiffer(t *testing.T) {
 		t.Setenv("TZ", c.tz)
 		var job Job
 		job.Schedule = c.schedule
-		if err := CheckZone(job); (err != nil) != c.refused {
-			t.Errorf("%s in %s: error %v", c.schedule, c.tz, err)
-		}
+		synctest.Test(t, func(t *testing.T) {
+			for range 12 { // the verdict must not depend on the clock
+				if err := CheckZone(job); (err != nil) != c.refused {
+					t.Errorf("%s in %s at %v: error %v", c.schedule, c.tz, time.Now(), err)
+				}
+				time.Sleep(2*time.Hour + 7*time.Minute)
+			}
+		})
 	}
 }
 
@@ -136,6 +145,8 @@ func TestMissingProgram(t *testing.T) {
 		"bundle exec rake":               true,
 		"cd /srv && ENV=live bundle run": true,
 		bin + "/bundle>log":              true,
+		"php a | bundle":                 true,
+		"php a || bundle":                false,
 		"php artisan":                    false,
 		bin + "/php":                     false,
 		"cd /srv && ./report":            false,
@@ -151,8 +162,8 @@ func TestMissingProgram(t *testing.T) {
 		"bundle 'unclosed":               false,
 		"2>&1 php":                       false,
 	} {
-		if program, missing := MissingProgram(command, bin); missing != want {
-			t.Errorf("%q: program %q, missing: %v", command, program, missing)
+		if program := MissingProgram(command, bin, false); (program != "") != want {
+			t.Errorf("%q: the missing program is %q", command, program)
 		}
 	}
 }

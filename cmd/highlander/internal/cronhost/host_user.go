@@ -22,6 +22,11 @@ type User struct {
 
 var errUnknownUser = errors.New("this host has no such user")
 
+func isUser(name string) bool {
+	_, err := lookupUser(name)
+	return err == nil
+}
+
 // lookupUser returns the account with a name.
 func lookupUser(name string) (User, error) {
 	account, err := user.Lookup(name)

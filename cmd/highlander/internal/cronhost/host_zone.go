@@ -40,14 +40,19 @@ func CheckZone(jobs ...Job) error {
 	return fmt.Errorf("%s needs a time zone, as this host is not in UTC; give --zone %s to run it as cron does here, or --zone UTC", subject, zone)
 }
 
+// sampleYear begins the year in which zones are compared. It is fixed, so that a verdict does not depend on the clock.
+var sampleYear = time.Date(2027, time.January, 1, 0, 0, 0, 0, time.UTC)
+
 // differsFromUTC reports whether a valid schedule has other ticks in zone than in UTC. It compares the next ticks
-// at times that cover a year, with every weekday, hour and minute.
+// at times that cover a year, with every weekday, hour and minute. It ignores the hours around a change of the
+// clocks, in which "5 0-23 * * *" differs only because cron does not repeat it.
 func differsFromUTC(schedule string, zone *time.Location) bool {
 	inUTC, _ := cron.Parse(schedule, time.UTC)
 	inZone, _ := cron.Parse(schedule, zone)
-	const step = 25*time.Hour + time.Minute
-	for i, t := 0, time.Now(); i < 366; i, t = i+1, t.Add(step) {
-		if !inUTC.Next(t).Equal(inZone.Next(t)) {
+	const step, margin = 25*time.Hour + time.Minute, 3 * time.Hour
+	for i, t := 0, sampleYear; i < 366; i, t = i+1, t.Add(step) {
+		isNearChange := offsetAt(t.Add(-margin), zone) != offsetAt(t.Add(margin), zone)
+		if !isNearChange && !inUTC.Next(t).Equal(inZone.Next(t)) {
 			return true
 		}
 	}
@@ -119,17 +124,19 @@ func nameInPath(path string) string {
 	return strings.TrimPrefix(name, "posix/")
 }
 
-// isUTC reports whether the clocks of a zone show UTC throughout the next year.
+// isUTC reports whether the clocks of a zone show UTC throughout the year.
 func isUTC(zone *time.Location) bool { return haveSameOffsets(zone, time.UTC) }
 
 func haveSameOffsets(a, b *time.Location) bool {
-	now := time.Now()
 	for day := range 366 {
-		t := now.AddDate(0, 0, day)
-		_, offsetA := t.In(a).Zone()
-		if _, offsetB := t.In(b).Zone(); offsetA != offsetB {
+		if t := sampleYear.AddDate(0, 0, day); offsetAt(t, a) != offsetAt(t, b) {
 			return false
 		}
 	}
 	return true
+}
+
+func offsetAt(t time.Time, zone *time.Location) int {
+	_, offset := t.In(zone).Zone()
+	return offset
 }

@@ -29,6 +29,9 @@ type Job struct {
 	Input         string // its standard input, from the text after a %
 	RawOutput     bool
 	PrivateOutput bool
+
+	file   string  // its name in the crontab's directory
+	inCron cronJob // how the job would look to the cron daemon
 }
 
 // definitionOf returns all that a file says about a job, apart from its id. It lacks the line number, and

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"highlander/cmd/highlander/internal/workdir"
+	"highlander/internal/hooks"
 )
 
 const (
@@ -20,7 +21,7 @@ const (
 	readInterval = 500 * time.Millisecond
 
 	// Reading 100 files that often would add half to the CPU time of an idle node. So a directory is read when
-	// its modification times change, and otherwise once in as many intervals as it has files, up to this many.
+	// its modification times change, and otherwise once in as many intervals as it has names, up to this many.
 	maxUnread = 20
 
 	// A change counts once it has lasted for this many intervals, as the file may be half written. A
@@ -28,23 +29,29 @@ const (
 	settledAfter       = 1
 	cutOffSettledAfter = 20
 
-	// hostCheckInterval is how often the refusals of an unchanged file are checked again.
+	// cronCheckInterval is how often the files of the host's cron daemon are checked for a change.
+	cronCheckInterval = 10 * time.Second
+
+	// hostCheckInterval is how often an unchanged crontab is checked again.
 	hostCheckInterval = 10 * time.Minute
 )
 
 // Reloader follows the crontab file of a node.
 type Reloader struct {
-	file        *File
-	log         *slog.Logger
-	update      func([]Job)
-	report      func(error) // gets the result of each check of the file
-	reportStale func(bool)
-	failed      prometheus.Gauge
+	file         *File
+	log          *slog.Logger
+	update       func([]Job)
+	report       func(error) // gets the result of each check of the file
+	reportFaults func(hooks.CopyFaults)
+	failed       prometheus.Gauge
 
 	active  snapshot // what the jobs were made of
 	handled snapshot // the last change that was applied or reported
 	isBad   bool     // handled has an error or a refusal
-	stale   bool     // see fileMount
+
+	jobs   []Job      // of active
+	daemon cronDaemon // as it was at the last check
+	faults hooks.CopyFaults
 }
 
 // snapshot is the result of reading the file once.
@@ -59,14 +66,14 @@ func (c snapshot) equal(other snapshot) bool {
 
 // NewReloader returns a reloader for a crontab whose running jobs were made of content.
 // It calls report with the result of each check of the file, and then update if it reloads the jobs.
-// It calls reportStale when the mount of the file becomes stale, or is no longer stale.
-func NewReloader(file *File, content Content, log *slog.Logger, update func([]Job), report func(error), reportStale func(bool)) *Reloader {
+// It calls reportFaults when those change.
+func NewReloader(file *File, content Content, jobs []Job, log *slog.Logger, update func([]Job), report func(error), reportFaults func(hooks.CopyFaults)) *Reloader {
 	first := snapshot{Content: content}
 	failed := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "highlander_cron_reload_failed",
 		Help: "1 if the crontab file of this process is bad or missing, else 0.",
 	})
-	return &Reloader{file: file, log: log, update: update, report: report, reportStale: reportStale, failed: failed, active: first, handled: first}
+	return &Reloader{file: file, log: log, update: update, report: report, reportFaults: reportFaults, failed: failed, jobs: jobs, active: first, handled: first}
 }
 
 // Metric returns the gauge that is 1 while the file is bad or missing.
@@ -78,7 +85,8 @@ func (r *Reloader) Run(ctx context.Context, requests <-chan struct{}) {
 	if !errors.Is(r.read().err, errNotRegular) {
 		check = time.Tick(readInterval)
 	}
-	checkHost := time.Tick(hostCheckInterval)
+	checkCron, checkHost := time.Tick(cronCheckInterval), time.Tick(hostCheckInterval)
+	r.checkUnread()
 
 	last, unchanged := r.active, 0
 	var times []time.Time // of last, from before it was read
@@ -91,12 +99,19 @@ func (r *Reloader) Run(ctx context.Context, requests <-chan struct{}) {
 			content := r.read()
 			r.checkMount(true)
 			r.reload(content)
+		case <-checkCron:
+			if daemon := findCronDaemon(); !daemon.isUnchangedSince(r.daemon) {
+				r.checkCron(daemon)
+				r.checkRefusals() // a refused edit may have waited for its original to go
+			}
 		case <-checkHost:
+			r.checkCron(findCronDaemon())
 			r.checkRefusals()
+			r.checkUnread()
 		case <-check:
 			unread++
 			now := r.file.modTimes(last.Content)
-			if unread < min(len(last.parts), maxUnread) && slices.EqualFunc(now, times, time.Time.Equal) && last.equal(r.handled) {
+			if unread < min(len(last.parts)+len(last.skipped), maxUnread) && slices.EqualFunc(now, times, time.Time.Equal) && last.equal(r.handled) {
 				continue
 			}
 			times, unread = now, 0
@@ -112,12 +127,38 @@ func (r *Reloader) Run(ctx context.Context, requests <-chan struct{}) {
 	}
 }
 
-// checkRefusals reports a refusal that a change of the host has caused or ended, such as a new file in the home or
-// a cron daemon that was started. Otherwise the first sign would be that no node starts after a reboot. Bad lines
-// do not count, because the lookup of a user may fail for a moment.
+// checkCron reports whether the host's cron daemon runs one of the active jobs too. The jobs keep running, because
+// the daemon may be on a standby, and its copy may be about to be removed.
+func (r *Reloader) checkCron(daemon cronDaemon) {
+	faults := r.faults
+	r.daemon, faults.InCron = daemon, daemon.originalOf(r.jobs)
+	if faults.InCron != "" && faults.InCron != r.faults.InCron {
+		r.log.Error("this host's cron daemon runs a job of the crontab too; remove it there", "file", r.file.Path, "original", faults.InCron)
+	}
+	r.setFaults(faults)
+}
+
+func (r *Reloader) checkUnread() {
+	faults := r.faults
+	faults.Unread = r.file.findUnread(r.handled.Content)
+	r.setFaults(faults)
+}
+
+func (r *Reloader) setFaults(faults hooks.CopyFaults) {
+	if faults != r.faults {
+		r.faults = faults
+		r.reportFaults(faults)
+	}
+}
+
+// checkRefusals reports a refusal that a change of the host has caused or ended, such as a new time zone. Otherwise
+// the first sign would be that no node starts after a reboot. Bad lines do not count, because the lookup of a user
+// may fail for a moment, and checkCron reports the cron daemon.
 func (r *Reloader) checkRefusals() {
-	jobs, _, err := r.file.Parse(r.handled.Content)
-	if r.handled.err == nil && len(jobs) > 0 && (err != nil) != r.isBad {
+	if r.handled.err != nil || r.faults.InCron != "" {
+		return
+	}
+	if jobs, _, err := r.file.Parse(r.handled.Content); len(jobs) > 0 && (err != nil) != r.isBad {
 		r.handleChange(r.handled)
 	}
 }
@@ -143,14 +184,12 @@ func (r *Reloader) read() snapshot {
 // checkMount warns when the mount of the file becomes stale, and again at each requested reload. A stale mount
 // does not count as a failed reload: the new file may have the same content, and a restart would load it.
 func (r *Reloader) checkMount(requested bool) {
-	stale := r.file.mounts.isStale(r.file.Path)
-	if stale && (requested || !r.stale) {
+	faults := r.faults
+	faults.Stale = r.file.mounts.isStale(r.file.Path)
+	if faults.Stale && (requested || !r.faults.Stale) {
 		r.log.Warn("the crontab was replaced on the host, but its mount still has the old file; restart the container, and mount the directory instead", "file", r.file.Path)
 	}
-	if stale != r.stale {
-		r.stale = stale
-		r.reportStale(stale)
-	}
+	r.setFaults(faults)
 }
 
 // handleChange reloads a named crontab, and only checks one without a name: replicas that reload that
@@ -173,8 +212,11 @@ func (r *Reloader) reload(content snapshot) {
 		return
 	}
 
-	isOldFile := r.stale && content.equal(r.active)
-	r.active = content
+	isOldFile := r.faults.Stale && content.equal(r.active)
+	r.active, r.jobs = content, jobs
+	if r.faults.InCron != "" { // the edit may have removed the job
+		r.checkCron(r.daemon)
+	}
 	r.update(jobs) // even for an unchanged file, because the accounts of its users may have changed
 	if isOldFile {
 		return
@@ -186,6 +228,7 @@ func (r *Reloader) reload(content snapshot) {
 // check parses the content, and reports whether it is good.
 func (r *Reloader) check(content snapshot) (jobs []Job, warnings []Warning, ok bool) {
 	r.handled = content
+	r.checkUnread()
 	err := content.err
 	if err == nil {
 		jobs, warnings, err = r.file.Parse(content.Content)

@@ -28,7 +28,7 @@ func TestCrontabThatLooksHalfWrittenGetsMoreTime(t *testing.T) {
 		"a line less in a directory": {contentOf("a", a+b), contentOf("a", a), false},
 		"an emptied directory":       {contentOf("a", a), contentOf(), false},
 	} {
-		r := NewReloader(new(File), c.active, nil, nil, nil, nil)
+		r := NewReloader(new(File), c.active, nil, nil, nil, nil, nil)
 		content := snapshot{Content: c.changed}
 		if r.hasSettled(content, 0) || r.hasSettled(content, settledAfter) != c.settled || !r.hasSettled(content, cutOffSettledAfter) {
 			t.Errorf("%s counts at the wrong time", name)

@@ -13,7 +13,6 @@ import (
 type Command struct {
 	Variables []string // the names that are assigned in front of the program
 	Args      []Word   // the program and its arguments
-	Files     []Word   // the targets of its redirections
 }
 
 // Word is a word of a command.
@@ -22,23 +21,34 @@ type Word struct {
 	IsLiteral bool   // the shell passes Text on unchanged: the word has no expansion, wildcard or tilde
 }
 
-// Commands returns the commands of a line in their order, apart from those inside a word, as in $(date). It returns
+// Pipeline is one command, or several that are joined by |.
+type Pipeline []Command
+
+// Pipelines returns the pipelines of a line in their order, apart from those inside a word, as in $(date). It returns
 // nil if it cannot parse the line: the job's shell may have another syntax, so only that shell can judge it.
-func Commands(line string) (commands []Command) {
+func Pipelines(line string) (pipelines []Pipeline) {
 	file, err := syntax.NewParser().Parse(strings.NewReader(line), "")
 	if err != nil {
 		return nil
 	}
+	isPiped := map[*syntax.Stmt]bool{}
 	syntax.Walk(file, func(node syntax.Node) bool {
-		if statement, ok := node.(*syntax.Stmt); ok {
-			if _, isList := statement.Cmd.(*syntax.BinaryCmd); !isList {
-				commands = append(commands, commandOf(line, statement))
-			}
+		statement, ok := node.(*syntax.Stmt)
+		if !ok {
+			_, isWord := node.(*syntax.Word)
+			return !isWord
 		}
-		_, isWord := node.(*syntax.Word)
-		return !isWord
+		switch list, isList := statement.Cmd.(*syntax.BinaryCmd); {
+		case isList:
+			isPiped[list.Y] = list.Op == syntax.Pipe || list.Op == syntax.PipeAll
+		case isPiped[statement]:
+			pipelines[len(pipelines)-1] = append(pipelines[len(pipelines)-1], commandOf(line, statement))
+		default:
+			pipelines = append(pipelines, Pipeline{commandOf(line, statement)})
+		}
+		return true
 	})
-	return commands
+	return pipelines
 }
 
 // Texts returns the texts of the program and its arguments.
@@ -50,9 +60,6 @@ func (c Command) Texts() (texts []string) {
 }
 
 func commandOf(line string, statement *syntax.Stmt) (c Command) {
-	for _, redirection := range statement.Redirs {
-		c.Files = append(c.Files, wordOf(line, redirection.Word.Parts, false))
-	}
 	if call, ok := statement.Cmd.(*syntax.CallExpr); ok {
 		for _, assignment := range call.Assigns {
 			c.Variables = append(c.Variables, assignment.Name.Value)

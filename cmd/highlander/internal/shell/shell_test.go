@@ -1,44 +1,46 @@
 package shell
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
 
 // describe writes each command in brackets, and marks a word that is not literal with a question mark.
-func describe(commands []Command) string {
-	var all []string
-	for _, c := range commands {
-		var words []string
-		for _, name := range c.Variables {
-			words = append(words, name+"=")
-		}
-		for i, w := range append(c.Args, c.Files...) {
-			if i >= len(c.Args) {
-				w.Text = ">" + w.Text
+func describe(pipelines []Pipeline) string {
+	var text strings.Builder
+	for _, pipeline := range pipelines {
+		for _, c := range pipeline {
+			var words []string
+			for _, name := range c.Variables {
+				words = append(words, name+"=")
 			}
-			if !w.IsLiteral {
-				w.Text += "?"
+			for _, w := range c.Args {
+				if !w.IsLiteral {
+					w.Text += "?"
+				}
+				words = append(words, w.Text)
 			}
-			words = append(words, w.Text)
+			text.WriteString("[" + strings.Join(words, "|") + "]")
 		}
-		all = append(all, "["+strings.Join(words, "|")+"]")
+		text.WriteString(" ")
 	}
-	return strings.Join(all, "")
+	return strings.TrimSpace(text.String())
 }
 
 func TestCommandsOfALine(t *testing.T) {
 	for line, want := range map[string]string{
 		"":                                    "",
-		"cd /srv&&A='x y' ./report>log # ; a": "[cd|/srv][A=|./report|>log]",
+		"cd /srv&&A='x y' ./report>log # ; a": "[cd|/srv] [A=|./report]",
 		`echo "a; b" 'c "d"' e\ f "\$g\h"`:    `[echo|a; b|c "d"|e f|$g\h]`,
 		`rm ~/a "$DIR/b" *.log '*.txt'`:       "[rm|~/a?|$DIR/b?|*.log?|*.txt]",
 		"docker exec $(cat id) a | gzip":      "[docker|exec|$(cat id)?|a][gzip]",
-		"if true; then a; fi >log":            "[>log][true][a]",
-		"export PATH=/opt; a":                 "[][a]",
+		"if true; then a; fi >log":            "[] [true] [a]",
+		"export PATH=/opt; a":                 "[] [a]",
+		"a | b | c && d |& e || f":            "[a][b][c] [d][e] [f]",
 		"a; echo 'unclosed":                   "",
 	} {
-		if got := describe(Commands(line)); got != want {
+		if got := describe(Pipelines(line)); got != want {
 			t.Errorf("%s: got %s, want %s", line, got, want)
 		}
 	}
@@ -49,8 +51,8 @@ func FuzzCommands(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, line string) {
-		for _, c := range Commands(line) {
-			if len(c.Args)+len(c.Files)+len(c.Variables) > len(line) {
+		for _, c := range slices.Concat(Pipelines(line)...) {
+			if len(c.Args)+len(c.Variables) > len(line) {
 				t.Errorf("%q has the command %+v", line, c)
 			}
 		}
