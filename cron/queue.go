@@ -113,14 +113,15 @@ func (s *state) hasUnstartedRun() bool { return s.Run != nil && s.Run.Attempts =
 
 // runsToAnnounce returns the runs that late runs of other jobs may have to wait for: this job's
 // runs in progress, a tick whose start was put off, and its next run. A run that an earlier holder
-// has left in progress is included only if this holder may rerun it.
+// has left in progress is included if this holder may rerun it. So is the run of a job that is not
+// frequent, because the report may say that it never started, and later ticks may depend on it.
 func (m *stateMachine) runsToAnnounce(now time.Time) []cronline.AnnouncedRun {
 	var runs []cronline.AnnouncedRun
 	for _, run := range m.runsInProgress() {
 		switch {
 		case !m.awaitsReport():
 			runs = append(runs, cronline.AnnouncedRun{Tick: run.dueAt(), Started: run.started()})
-		case m.plan.Rerun && !m.Paused:
+		case !m.Paused && (m.plan.Rerun || !m.plan.kind.RunsAtTakeOver && !m.isFrequent(run.Tick.time())):
 			runs = append(runs, cronline.AnnouncedRun{Tick: run.dueAt()})
 		}
 	}

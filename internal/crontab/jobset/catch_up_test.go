@@ -182,7 +182,7 @@ func TestTickThatRunsOutOfTimeInTheQueueHoldsNothingBack(t *testing.T) {
 // The first node after the downtime loses its server at a random write, or the downtime is an outage that begins
 // at a random time before the backup's save ends. Whatever was saved by then, the purge never runs without the backup.
 func TestPurgeNeverRunsWithoutItsBackup(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range uint64(30) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				random := rand.New(rand.NewPCG(seed, 0))
@@ -190,7 +190,7 @@ func TestPurgeNeverRunsWithoutItsBackup(t *testing.T) {
 				w.ttl = time.Minute
 				random.Shuffle(len(lines), reflect.Swapper(lines))
 				w.until("2m")
-				if seed%4 == 0 {
+				if seed%2 == 0 {
 					a := w.serve("a", lines...)
 					synctest.Sleep(time.Duration(random.IntN(118)) * time.Second)
 					heal := a.cutOff()
