@@ -163,9 +163,9 @@ func (j *Journal) lines() []line {
 
 func describeStatus(s highlander.IDStatus) string {
 	var text strings.Builder
-	text.WriteString(fmt.Sprintf("%s, holder %q, next %q, %d failures", s.State, shortName(s.Holder.Node), shortName(s.Holder.Next), s.Failures))
+	fmt.Fprintf(&text, "%s, holder %q, next %q, %d failures", s.State, shortName(s.Holder.Node), shortName(s.Holder.Next), s.Failures)
 	for _, end := range s.History {
-		text.WriteString(fmt.Sprintf("; %s %s at %s", shortName(end.Node), end.Reason, clock(end.Time.Sub(epoch))))
+		fmt.Fprintf(&text, "; %s %s at %s", shortName(end.Node), end.Reason, clock(end.Time.Sub(epoch)))
 	}
 	if job, err := cron.DecodeStatus(s.Checkpoint); err == nil {
 		text.WriteString("; " + describe(job.Counts))
