@@ -30,10 +30,10 @@ func TestFrequentCommandCatchesUpOverMidnight(t *testing.T) {
 // droppingQueue is the queue of a crontab in which another job drops an earlier tick.
 type droppingQueue struct {
 	standalone
-	hasDropped bool
+	dropped string
 }
 
-func (q *droppingQueue) FollowsDroppedTick(time.Time) bool { return q.hasDropped }
+func (q *droppingQueue) DroppedBefore(time.Time) string { return q.dropped }
 
 func TestRunIsMissedIfAnEarlierTickIsDroppedDuringItsSave(t *testing.T) {
 	tick, queue := at("2027-01-02T00:00:00Z"), new(droppingQueue)
@@ -41,7 +41,7 @@ func TestRunIsMissedIfAnEarlierTickIsDroppedDuringItsSave(t *testing.T) {
 	m.dateZone, m.queueClient.queue = time.UTC, queue
 	m.advance(tick)
 
-	queue.hasDropped = true
+	queue.dropped = "backup"
 	saved := tick.Add(5 * time.Second)
 	if m.dropIfLate(saved) || m.requeueIfLate(saved) {
 		m.advance(saved)

@@ -35,7 +35,7 @@ func (standalone) CheckNode(time.Time) bool                    { return true }
 func (standalone) AttemptFailed()                              {}
 func (standalone) Announce([]cronline.AnnouncedRun, bool)      {}
 func (standalone) DelayForEarlierRuns(time.Time) time.Duration { return 0 }
-func (standalone) FollowsDroppedTick(time.Time) bool           { return false }
+func (standalone) DroppedBefore(time.Time) string              { return "" }
 func (standalone) TakeSlot(time.Time) cronline.Slot            { return freeSlot{} }
 func (standalone) Changed() <-chan struct{}                    { return nil }
 func (s standalone) Lifetime() context.Context                 { return s.lifetime }

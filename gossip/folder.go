@@ -15,7 +15,6 @@ import (
 
 	"highlander/gossip/internal/coordinator"
 	"highlander/gossip/internal/statedir"
-	"highlander/internal/base/async"
 	"highlander/internal/connect/smallfile"
 	"highlander/internal/hooks"
 )
@@ -61,7 +60,7 @@ func openStateFolder(cfg Config, log *slog.Logger, warning *sharedText, setHint 
 	}
 
 	f := &stateFolder{optional: cfg.StateOptional, log: log, warning: warning, setHint: setHint}
-	dir, content, err := openDir(path, cfg)
+	dir, content, err := statedir.Open(path, cfg.Label, cfg.StateOptional)
 	locked, isLocked := errors.AsType[*statedir.Locked](err)
 	switch {
 	case err == nil:
@@ -81,31 +80,6 @@ func openStateFolder(cfg Config, log *slog.Logger, warning *sharedText, setHint 
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
 	return f, nil
-}
-
-// openDir opens a state folder. A node does not wait for ever for an optional folder, as on a hanging mount.
-func openDir(path string, cfg Config) (*statedir.Dir, statedir.Content, error) {
-	if !cfg.StateOptional {
-		return statedir.Open(path, cfg.Label, false)
-	}
-	type opened struct {
-		dir     *statedir.Dir
-		content statedir.Content
-		err     error
-	}
-	open := func() (o opened) {
-		o.dir, o.content, o.err = statedir.Open(path, cfg.Label, true)
-		return o
-	}
-	o, isInTime := async.Within(hooks.FolderOpenTime, open, func(late opened) {
-		if late.err == nil {
-			late.dir.Close()
-		}
-	})
-	if !isInTime {
-		o.err = fmt.Errorf("%s: it does not answer", path)
-	}
-	return o.dir, o.content, o.err
 }
 
 // isInRelease reports whether the working directory is a symbolic link such as /srv/app/current, and path lies in
@@ -195,14 +169,14 @@ func (f *stateFolder) start(a *agent) {
 		}
 		defer f.dir.Close()
 		for w := range f.writes {
-			result := f.write(ctx, w)
+			result := f.write(ctx, a, w)
 			a.post(func() { a.node.Written(result) })
 		}
 	}()
 }
 
 // write carries out a write, and logs its problems.
-func (f *stateFolder) write(ctx context.Context, w coordinator.Write) coordinator.WriteResult {
+func (f *stateFolder) write(ctx context.Context, a *agent, w coordinator.Write) coordinator.WriteResult {
 	results := make(chan coordinator.WriteResult, 1)
 	go func() { results <- f.dir.Write(ctx, w) }()
 	var result coordinator.WriteResult
@@ -210,9 +184,9 @@ func (f *stateFolder) write(ctx context.Context, w coordinator.Write) coordinato
 	case result = <-results:
 	case <-time.After(coordinator.SlowWrite):
 		if f.delays.due(0) {
-			f.log.Warn("a write to the state folder is slow; the saves of this node wait for it", "records", len(w.Records), "waited", coordinator.SlowWrite)
+			f.log.Warn("a write to the state folder is slow", "records", len(w.Records), "waited", coordinator.SlowWrite)
 		}
-		result = f.awaitSlowWrite(results)
+		result = f.awaitSlowWrite(a, results)
 	}
 
 	err := result.Node
@@ -235,15 +209,20 @@ func (f *stateFolder) write(ctx context.Context, w coordinator.Write) coordinato
 	return result
 }
 
-// awaitSlowWrite waits for the result of a write, and tells the cluster if the write hangs.
-func (f *stateFolder) awaitSlowWrite(results <-chan coordinator.WriteResult) coordinator.WriteResult {
+// awaitSlowWrite waits for the result of a write, and tells the cluster if the write hangs. The saves of this node wait
+// too, unless the folder is a default.
+func (f *stateFolder) awaitSlowWrite(a *agent, results <-chan coordinator.WriteResult) coordinator.WriteResult {
+	isSkipped := hooks.NodeOf(a.c).HasDefaultFolder.Load()
+	if isSkipped {
+		a.post(a.node.SkipFolder)
+	}
 	select {
 	case result := <-results:
 		return result
 	case <-time.After(hangingWrite - coordinator.SlowWrite):
 	}
 	f.warning.set(f.dir.Path() + " does not answer")
-	if !f.optional {
+	if !isSkipped {
 		f.setHint(hooks.Hint{FolderHangs: true})
 		defer f.setHint(hooks.Hint{})
 	}

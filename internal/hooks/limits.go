@@ -3,7 +3,6 @@ package hooks
 import (
 	"errors"
 	"fmt"
-	"time"
 	"unicode"
 	"unicode/utf8"
 )
@@ -14,10 +13,6 @@ const (
 	MaxMessageLen    = 128
 	MaxCheckpointLen = 2048
 )
-
-// FolderOpenTime is how long a starting node waits for a state folder that nobody has asked for. Without the folder,
-// it may forget pauses, so the time is enough for a disk that spins up or a home that is mounted on demand.
-const FolderOpenTime = 30 * time.Second
 
 // ValidateCheckpoint returns an error if data is longer than [MaxCheckpointLen].
 func ValidateCheckpoint(data []byte) error {

@@ -70,7 +70,7 @@ type WriteResult struct {
 // background; only the confirmation of a save waits for the disk (rule On disk).
 type folder struct {
 	table    *table
-	optional bool // a write that fails or hangs does not hold up a save
+	optional bool // a failed write does not fail a save
 
 	// If the newest version of a record may not be on disk, its ID is in one of these two sets.
 	unwritten *idQueue        // the table adds the ID of each record that changes
@@ -78,10 +78,11 @@ type folder struct {
 
 	// The saves that wait for the disk, oldest first. All timedWaits have the same time limit, so that order
 	// is also the order of their deadlines.
-	ownWaits   []folderWait // saves of this node's own leases in a folder that is not optional, which wait without a limit
-	timedWaits []folderWait // all other saves, which wait at most SlowWrite
+	ownWaits   []folderWait // saves of this node's own leases, which wait without a limit
+	timedWaits []folderWait // saves stored as coordinator or follower, which wait at most SlowWrite
 
 	failing bool          // the last Write has failed
+	skipped bool          // no save waits until the Write in progress has ended: see Node.SkipFolder
 	dueAt   time.Duration // when the next background Write is due; set to never while there is nothing to write
 
 	state      NodeState // the NodeState most recently put into a Write
@@ -100,9 +101,11 @@ type folderWait struct {
 // is: holderCopy, coordinatorCopy or followerCopy. Node.continueSave uses the type to choose what to do after
 // the write.
 //
-// The holder waits for its disk without a time limit, and a write error fails the save, unless its folder is
-// optional. The coordinator and the followers wait for at most SlowWrite, and their write errors do not fail the save.
-type waitingSave interface{ isWaitingSave() }
+// The holder waits for its disk without a time limit, and a write error fails the save. The coordinator and
+// the followers wait for at most SlowWrite, and their write errors do not fail the save.
+type waitingSave interface {
+	deadline(now time.Duration) time.Duration
+}
 
 // holderCopy is a save by one of this node's leases. The coordinator has already confirmed the save, and only
 // the write to this node's disk remains.
@@ -124,9 +127,11 @@ type followerCopy struct {
 	confirm []uint64 // the save numbers to send back in Message.Confirm after the write
 }
 
-func (holderCopy) isWaitingSave()      {}
-func (coordinatorCopy) isWaitingSave() {}
-func (followerCopy) isWaitingSave()    {}
+func (holderCopy) deadline(time.Duration) time.Duration { return never }
+
+func (coordinatorCopy) deadline(now time.Duration) time.Duration { return now + SlowWrite }
+
+func (followerCopy) deadline(now time.Duration) time.Duration { return now + SlowWrite }
 
 // newFolder returns the folder for a table whose current records are all on disk.
 func newFolder(t *table, state NodeState, optional bool) *folder {
@@ -147,15 +152,14 @@ func (f *folder) catchUp(stored []Record) {
 }
 
 // await registers a save as waiting until the record with the given id is written. It returns false, and
-// registers nothing, if the record is already on disk.
+// registers nothing, if the record is already on disk, or the folder is skipped.
 func (f *folder) await(id string, save waitingSave, now time.Duration) bool {
 	isUnwritten := f.unwritten.has[id]
-	if !isUnwritten && !f.writing[id] {
+	if f.skipped || !isUnwritten && !f.writing[id] {
 		return false
 	}
-	w := folderWait{id: id, save: save, until: now + SlowWrite, covered: !isUnwritten}
-	if _, isOwn := save.(holderCopy); isOwn && !f.optional {
-		w.until = never
+	w := folderWait{id: id, save: save, until: save.deadline(now), covered: !isUnwritten}
+	if w.until == never {
 		f.ownWaits = append(f.ownWaits, w)
 	} else {
 		f.timedWaits = append(f.timedWaits, w)
@@ -171,6 +175,13 @@ func (f *folder) takeTimedOut(now time.Duration) (over []folderWait) {
 		f.timedWaits[0] = folderWait{} // lets the garbage collector free coordinatorCopy.earlier
 		f.timedWaits = f.timedWaits[1:]
 	}
+	return over
+}
+
+// skip removes and returns all waits, and accepts no new ones until the Write in progress has ended.
+func (f *folder) skip() (over []folderWait) {
+	over = slices.Concat(f.timedWaits, f.ownWaits)
+	f.timedWaits, f.ownWaits, f.skipped, f.failing = nil, nil, true, true
 	return over
 }
 
@@ -284,7 +295,7 @@ func (f *folder) endWrite(result WriteResult, now time.Duration) []folderWait {
 	for _, id := range slices.Sorted(maps.Keys(result.Records)) {
 		f.unwritten.add(id)
 	}
-	f.writing = nil
+	f.writing, f.skipped = nil, false
 	f.failing = len(result.Records) > 0 || result.Node != nil
 	if f.failing {
 		f.stateStale, f.dueAt = true, now+writeRetry

@@ -18,9 +18,9 @@ type Queue interface {
 	// of earlier ticks before the job asks again. It returns zero if the job may call TakeSlot.
 	DelayForEarlierRuns(tick time.Time) time.Duration
 
-	// FollowsDroppedTick reports whether another job has dropped an earlier tick in the downtime that has made tick
-	// late. The answer is final only after DelayForEarlierRuns has returned zero.
-	FollowsDroppedTick(tick time.Time) bool
+	// DroppedBefore returns the id of another job that has dropped an earlier tick in the downtime that has made
+	// tick late, or "". The answer is final only after DelayForEarlierRuns has returned zero.
+	DroppedBefore(tick time.Time) (id string)
 
 	// TakeSlot returns a slot for an attempt for tick, or nil if the job has to wait.
 	TakeSlot(tick time.Time) Slot

@@ -119,8 +119,8 @@ func TestLineDoesNotCatchUpAfterAnEarlierTickWasDropped(t *testing.T) {
 		w.downOver("2m", "10m", backupAndPurge()...)
 		w.expectStarts("")
 		w.expectAlarms("shop/backup shop/purge")
-		if s := w.status("shop/sync"); s.Counts != (cron.Counts{Missed: 1}) {
-			t.Errorf("the hourly line has the counts %+v", s.Counts)
+		if s := w.status("shop/sync"); s.Counts != (cron.Counts{Missed: 1}) || !strings.HasPrefix(s.Results[0].Error, "shop/backup has missed") {
+			t.Errorf("the hourly line has the status %+v", s)
 		}
 
 		w.until("1h8m")
@@ -151,12 +151,12 @@ func TestWhichDroppedTicksHoldBackWhichLines(t *testing.T) {
 		want  string
 	}{
 		"a limit drops the earlier tick":     {[]Job{limited(backup, time.Minute), purge}, ""},
+		"a limit drops a tick of today":      {[]Job{limited(evening("remind", "0 0 * * *", 0), time.Second), evening("report", "1 0 * * *", 0)}, "report@00:01/b"},
 		"a limit lets the earlier tick run":  {[]Job{limited(backup, time.Hour), purge}, "backup@23:59/b purge@00:00/b"},
 		"the later line has a limit":         {[]Job{backup, limited(purge, time.Hour)}, "purge@00:00/b"},
 		"the later job is a function":        {[]Job{backup, function}, "function@00:00/b"},
 		"a frequent line drops a tick":       {[]Job{limited(evening("beat", "59 * * * *", 0), time.Second), purge}, "purge@00:00/b"},
 		"a later tick replaces a missed one": {[]Job{evening("poll", "*/2 * * * *", 0), purge}, "poll@00:04/b purge@00:00/b"},
-		"the dropped tick is not earlier":    {[]Job{limited(evening("remind", "0 0 * * *", 0), time.Second), purge}, "purge@00:00/b"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(_ *testing.T, w *world) {
@@ -170,12 +170,11 @@ func TestWhichDroppedTicksHoldBackWhichLines(t *testing.T) {
 func TestTickThatRunsOutOfTimeInTheQueueHoldsNothingBack(t *testing.T) {
 	inWorld(t, func(_ *testing.T, w *world) {
 		w.maxRuns = 1
-		remind := evening("remind", "1 0 * * *", 0)
+		remind := evening("remind", "58 23 * * *", 0)
 		remind.MaxLate = 5 * time.Minute
-		w.until("4m")
-		w.serve("a", evening("long", "0 0 * * *", time.Hour), remind, evening("report", "2 0 * * *", 0))
+		w.serve("a", evening("long", "57 23 * * *", time.Hour), remind, evening("report", "2 0 * * *", 0))
 		w.until("1h6m")
-		w.expectStarts("long@00:00/a report@00:02/a")
+		w.expectStarts("long@23:57/a report@00:02/a")
 	})
 }
 

@@ -287,8 +287,11 @@ func (l *line) DelayForEarlierRuns(tick time.Time) time.Duration {
 	return l.group.queue.delayFor(l, tick)
 }
 
-func (l *line) FollowsDroppedTick(tick time.Time) bool {
-	return l.group.set.Name != "" && l.group.queue.followsDroppedTick(l, tick)
+func (l *line) DroppedBefore(tick time.Time) string {
+	if l.group.set.Name == "" { // as in DelayForEarlierRuns
+		return ""
+	}
+	return l.group.queue.droppedBefore(l, tick)
 }
 
 func (l *line) TakeSlot(tick time.Time) cronline.Slot { return l.group.queue.takeSlot(l, tick) }

@@ -179,17 +179,20 @@ func (q *queue) delayFor(l *line, tick time.Time) (wait time.Duration) {
 	return wait
 }
 
-// followsDroppedTick reports whether tick lies between a tick that another job has dropped and the time of that drop,
-// which is when the crontab came back.
-func (q *queue) followsDroppedTick(l *line, tick time.Time) bool {
+// droppedBefore returns the id of another job that has dropped a tick before tick, and has done so after tick, when the
+// crontab came back. Of several, it returns the job with the latest such tick. It returns "" if there is none.
+func (q *queue) droppedBefore(l *line, tick time.Time) (id string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	var latest time.Time
 	for other, a := range q.announcements {
-		if other != l && slices.ContainsFunc(a.runs, func(run cronline.AnnouncedRun) bool { return run.Tick.Before(tick) && tick.Before(run.Dropped) }) {
-			return true
+		for _, run := range a.runs {
+			if other != l && run.Tick.Before(tick) && tick.Before(run.Dropped) && run.Tick.After(latest) {
+				id, latest = other.scheduler.ID(), run.Tick
+			}
 		}
 	}
-	return false
+	return id
 }
 
 // announceRunsElsewhere announces the runs that are still draining on the node that held the

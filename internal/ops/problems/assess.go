@@ -180,6 +180,9 @@ func summarize(all []Problem) []Problem {
 	for _, kind := range byUrgency {
 		lines := byKind[kind]
 		slices.SortFunc(lines, func(a, b Problem) int { return cmp.Or(b.Since.Compare(a.Since), cmp.Compare(a.Subject, b.Subject)) })
+		if kind == TickMissed { // in the order in which they have to be run
+			slices.SortStableFunc(lines, func(a, b Problem) int { return a.Since.Compare(b.Since) })
+		}
 		if len(lines) > maxLinesPerKind+maxNamed {
 			lines = append(lines[:maxLinesPerKind], merge(lines[maxLinesPerKind:], "for various reasons", ""))
 		}

@@ -174,7 +174,9 @@ func TestNodesPassOnSinceWhenTheClusterIsUp(t *testing.T) {
 			report, _ := d.inspect(host) // it is empty after an error
 			for _, m := range report.Members {
 				if strings.HasPrefix(m.Node, host+"#") {
-					upSince = hooks.ParseHint(m.Hint).UpSince
+					if hint := hooks.ParseHint(m.Hint); hint.Work.Kind != "" {
+						upSince = hint.UpSince
+					}
 				}
 			}
 			return !upSince.IsZero()

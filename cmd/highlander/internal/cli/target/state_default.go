@@ -2,14 +2,16 @@ package target
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
+	"highlander"
 	"highlander/gossip"
-	"highlander/internal/base/async"
 	"highlander/internal/hooks"
 )
 
@@ -28,29 +30,27 @@ const (
 //
 // Each name has its own folder, as under $STATE_DIRECTORY. In a shared folder, a new crontab on gossip:// would
 // inherit the ids of all earlier ones, and report that they have no holder.
-func (c *Cluster) UseDefaultStateFolder(name string) { c.useDefaultStateFolder(name, storageOf) }
+//
+// id is that of the node's job or crontab, or empty if the crontab has no name.
+func (c *Cluster) UseDefaultStateFolder(name, id string) {
+	c.id = id
+	c.useDefaultStateFolder(name, storageOf)
+}
 
 func (c *Cluster) useDefaultStateFolder(name string, storageOf func(dir string) storage) {
 	hasRandomPort := strings.HasSuffix(c.gossip.Bind, ":0") // nothing identifies its cluster
 	if c.server != nil || c.gossip.State != "" || hasRandomPort {
 		return
 	}
-	type place struct {
-		dir  string
-		kind storage
+	base := stateHome() // only now, because the home may hang
+	if base == "" {
+		return
 	}
-	found, _ := async.Within(hooks.FolderOpenTime, func() place { // a home that hangs is unusable
-		base := stateHome()
-		if base == "" {
-			return place{kind: unusable}
-		}
-		dir := filepath.Join(base, "highlander")
-		return place{dir, storageOf(nearestExisting(dir))}
-	}, func(place) {})
-	dir, kind := found.dir, found.kind
 
 	// The path must never change. It omits join, the quorum and the key, which change in the life of a cluster.
 	cluster := cmp.Or(c.gossip.Label, gossip.DefaultLabel) + "_" + strings.ReplaceAll(cmp.Or(c.gossip.Bind, "local"), ":", "-")
+	dir := filepath.Join(base, "highlander")
+	kind := storageOf(nearestExisting(dir))
 	switch kind {
 	case unusable:
 		return
@@ -60,7 +60,36 @@ func (c *Cluster) useDefaultStateFolder(name string, storageOf func(dir string) 
 	case local:
 	}
 	c.gossip.State, c.gossip.StateOptional = filepath.Join(dir, escapeName(cluster), folderName(name)), true
-	c.hasDefaultState, c.hasTemporaryState = true, kind == temporary
+	c.defaultStorage = kind
+}
+
+// limitCatchUp keeps the jobs of a node from repeating a tick that its default folder lacks. began is when the node
+// has started.
+//
+// Nobody has chosen that folder, so without a quorum the jobs may have run without it, as under another user. And if it
+// is not on a local disk, it may have hung on all hosts at once. In these cases the records are certain to be complete
+// only since the cluster has been up.
+func (c *Cluster) limitCatchUp(ctx context.Context, node highlander.Cluster, began time.Time) {
+	if c.HasQuorum() && c.defaultStorage == local {
+		return
+	}
+	report, _ := query(ctx, c, queryTimeout, node.Inspect) // after an error, this node's own start counts
+	since := c.upSince(report.Members, began)
+	hooks.NodeOf(node).CatchUpFrom = since
+	hooks.NodeOf(node).NewHintPart()(hooks.Hint{UpSince: since})
+}
+
+// upSince returns since when the jobs have been in this cluster without a break. Each node passes that time on in its
+// hint, so that it outlasts a rolling deploy. Without a quorum, nodes with other work say nothing about these jobs.
+func (c *Cluster) upSince(members []highlander.Member, began time.Time) time.Time {
+	for _, m := range members {
+		hint := hooks.ParseHint(m.Hint)
+		hasSameJobs := hint.Work.IDSum == hooks.IDSum(c.id) || c.id == "" && hint.Work.IDSum == "" && !hint.UpSince.IsZero()
+		if since := cmp.Or(hint.UpSince, m.Since); (hasSameJobs || c.HasQuorum()) && !since.IsZero() && since.Before(began) {
+			began = since
+		}
+	}
+	return began
 }
 
 // stateHome returns the user's state directory by the XDG rules, or "" if the user has none. The

@@ -7,8 +7,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
+	"time"
 
+	"highlander"
+	"highlander/highlandertest"
+	"highlander/internal/hooks"
 	"highlander/internal/test/suite"
 )
 
@@ -25,14 +28,48 @@ func defaultFolder(t *testing.T, url, stateDirectory string, storageOf func(stri
 	return c.gossip.State
 }
 
-func TestNodeStartsWithoutADefaultFolderThatHangs(t *testing.T) {
-	t.Setenv("XDG_STATE_HOME", "/state")
-	synctest.Test(t, func(t *testing.T) {
-		hangs := func(string) storage { <-t.Context().Done(); return local }
-		if got := defaultFolder(t, "gossip://", "", hangs); got != "" {
-			t.Errorf("the folder is %s", got)
+func TestJobsCatchUpFromWhenTheyCameIntoTheCluster(t *testing.T) {
+	began := time.UnixMilli(1_800_000_000_000)
+	hour, day := began.Add(-time.Hour), began.Add(-24*time.Hour)
+	member := func(id string, upSince time.Time) highlander.Member {
+		hint := hooks.Hint{UpSince: upSince}
+		if id != "" {
+			hint.Work = hooks.Work{Kind: "crontab", IDSum: hooks.IDSum(id)}
 		}
-	})
+		return highlander.Member{Since: hour, Hint: hint.String()}
+	}
+	for name, test := range map[string]struct {
+		id     string
+		quorum int
+		other  highlander.Member
+		want   time.Time
+	}{
+		"a peer":                     {"shop", 0, member("shop", day), day},
+		"a peer of the last release": {"shop", 0, member("shop", time.Time{}), hour},
+		"a peer without a name":      {"", 0, member("", day), day},
+		"another crontab":            {"shop", 0, member("mail", day), began},
+		"a Go program":               {"", 0, member("", time.Time{}), began},
+		"any node of a quorum":       {"shop", 2, member("mail", time.Time{}), hour},
+	} {
+		c := &Cluster{id: test.id}
+		c.gossip.Quorum = test.quorum
+		if got := c.upSince([]highlander.Member{test.other}, began); !got.Equal(test.want) {
+			t.Errorf("beside %s: %v, want %v", name, got, test.want)
+		}
+	}
+}
+
+func TestOnlyALocalFolderWithAQuorumIsTrustedAfterARestart(t *testing.T) {
+	for _, quorum := range []int{0, 2} {
+		for _, kind := range []storage{local, shared, temporary} {
+			c, node := &Cluster{defaultStorage: kind}, highlandertest.New().Node("a")
+			c.gossip.Quorum = quorum
+			c.limitCatchUp(t.Context(), node, time.Now())
+			if isTrusted := hooks.NodeOf(node).CatchUpFrom.IsZero(); isTrusted != (quorum == 2 && kind == local) {
+				t.Errorf("with the quorum %d, storage %d is trusted: %t", quorum, kind, isTrusted)
+			}
+		}
+	}
 }
 
 func onDisk(string) storage { return local }
@@ -118,7 +155,7 @@ func TestFolderInMemoryIsUsedButMayNotLast(t *testing.T) {
 	t.Setenv("XDG_STATE_HOME", filepath.Join(dir, "state"))
 	c, err := Parse("--cluster", "gossip://", suite.Logger())
 	suite.Must(t, err)
-	if c.UseDefaultStateFolder("shop"); !strings.HasPrefix(c.gossip.State, dir) || !c.MayForget() {
+	if c.UseDefaultStateFolder("shop", "shop"); !strings.HasPrefix(c.gossip.State, dir) || !c.MayForget() {
 		t.Errorf("the folder is %q; it may not last: %t", c.gossip.State, c.MayForget())
 	}
 }

@@ -28,8 +28,8 @@ type Cluster struct {
 	server *store.Cluster // nil: the nodes themselves keep the leases
 	gossip gossip.Config  // without a server
 
-	hasDefaultState   bool // see UseDefaultStateFolder
-	hasTemporaryState bool // the default state folder may not last
+	defaultStorage storage // of the default state folder; unusable if the node has none
+	id             string  // see UseDefaultStateFolder
 }
 
 // Parse returns the cluster of a URL. An empty URL means gossip://. Source is the flag or variable
@@ -137,30 +137,15 @@ func (c *Cluster) Join(ctx context.Context) (joined highlander.Cluster, guarded 
 	if err != nil {
 		return nil, guarded, plainError{err}
 	}
-	// Nobody has chosen the default folder, so the jobs may have run without it, as under another user. Only a
-	// quorum would have kept them from that. The records are certain to be complete only while the cluster is up.
-	if c.hasDefaultState && !c.HasQuorum() {
-		report, _ := query(ctx, c, queryTimeout, node.Inspect) // after an error, this node's own start counts
-		since := upSince(report.Members, began)
-		hooks.NodeOf(node).CatchUpFrom = since
-		hooks.NodeOf(node).NewHintPart()(hooks.Hint{UpSince: since})
+	if c.defaultStorage != unusable {
+		hooks.NodeOf(node).HasDefaultFolder.Store(true)
+		c.limitCatchUp(ctx, node, began)
 	}
-	if c.hasTemporaryState {
+	if c.defaultStorage == temporary {
 		hooks.NodeOf(node).NewHintPart()(hooks.Hint{HasTemporaryState: true})
 	}
 	guarded.Port, err = port.File()
 	return node, guarded, err
-}
-
-// upSince returns since when a cluster has run without a break. Each node passes that time on in its hint, so that
-// it outlasts a rolling deploy. began is when this node has started.
-func upSince(members []highlander.Member, began time.Time) time.Time {
-	for _, m := range members {
-		if since := cmp.Or(hooks.ParseHint(m.Hint).UpSince, m.Since); !since.IsZero() && since.Before(began) {
-			began = since
-		}
-	}
-	return began
 }
 
 // plainError is an error of a cluster in one line, without the names of Go's packages and types.
