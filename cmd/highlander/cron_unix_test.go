@@ -163,7 +163,7 @@ func TestUserThatCannotRunAJobIsRefusedAtTheStart(t *testing.T) {
 		cases["PATH=/absent\n@daily bin ./a"] = `"bin" is a user here, and not a program`
 		program := filepath.Join(t.TempDir(), "bin")
 		must(t, os.WriteFile(program, nil, 0o700))
-		for _, command := range []string{"bin bin create", "bin /bin/sh -c true"} {
+		for _, command := range []string{"bin bin create", "bin /bin/sh -c true", "bin nice bin create", "bin backup.sh"} {
 			cases["PATH="+filepath.Dir(program)+"\n@daily "+command] = `"bin" is a user here, and a program too`
 		}
 	}

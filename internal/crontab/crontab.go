@@ -328,8 +328,8 @@ var (
 	trailingAnnotation = regexp.MustCompile(`\s#\s*(?i:highlander)\s*:\s*--`)
 
 	// typography matches a space other than ASCII's, an invisible character, or a word that begins with a curly
-	// quote or a long dash.
-	typography = regexp.MustCompile(`([^\P{Zs} ]|\p{Cf})|[\s=]([‘’“”„–—−])`)
+	// quote or a dash other than ASCII's.
+	typography = regexp.MustCompile(`([^\P{Zs} ]|\p{Cf})|[\s=]([‘’“”„‐‑–—−])`)
 )
 
 func describeTypography(char rune) string {
@@ -347,10 +347,18 @@ func describeTypography(char rune) string {
 // HasJob reports whether data, which may be the beginning of a file, has the line of a job.
 func HasJob(data []byte) bool {
 	text, _ := smallfile.Decode(data) // after an error, it has the valid beginning
-	return slices.ContainsFunc(splitLines(string(text)), func(line string) bool {
-		_, _, err := cutJob(line)
-		return err == nil
-	})
+	for line := range strings.Lines(string(text)) {
+		line = strings.TrimSpace(line)
+		// This is much faster than cutJob for the lines of a log, which begin with a date and a time.
+		words, _ := cutWords(line, 2)
+		if !strings.HasPrefix(line, "@") && strings.Trim(strings.Join(words, ""), "0123456789*?,/-") != "" {
+			continue
+		}
+		if _, _, err := cutJob(line); err == nil {
+			return true
+		}
+	}
+	return false
 }
 
 func (p *parser) checkShellSyntax(command, shellPath string) {

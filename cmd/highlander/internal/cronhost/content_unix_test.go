@@ -58,6 +58,8 @@ func TestUnreadFileWithJobsIsReportedUnlessItIsALeftover(t *testing.T) {
 		{"shop.bak.20270101", job, false},
 		{"shop.dpkg-dist", job, false},
 		{"shop.cron.rpmnew", job, false},
+		{"shop.pacnew", job, false},
+		{"shop.2027-01-09", job, false},
 		{"README.md", job, false},
 	} {
 		dir := t.TempDir()

@@ -46,7 +46,7 @@ func readEnvironment() ([]string, error) {
 	path, last := filepath.Join(hostRoot, "etc/environment"), cmp.Or(lastEnvironment.Load(), new(environmentFile))
 	info, err := os.Stat(path)
 	switch {
-	case errors.Is(err, fs.ErrNotExist), err == nil && info.Mode()&fs.ModeDevice != 0: // such as a mount of /dev/null
+	case errors.Is(err, fs.ErrNotExist), err == nil && info.Size() == 0: // also a mount of /dev/null
 		return nil, nil
 	case err == nil && os.SameFile(info, last.info) && isUnchanged(info, last.info):
 		return last.variables, nil

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"highlander/internal/crontab"
 	"highlander/internal/hooks"
 )
 
@@ -94,6 +95,7 @@ func TestCopyOfAJobThatCronRunsIsRefused(t *testing.T) {
 		{"var/spool/cron/crontabs/root.bak", "30 2 * * * /srv/report --all\n", ""},
 		{"etc/cron.d/shop.disabled", "30 2 * * * root /srv/report --all\n", ""},
 		{"etc/cron.d/shop", "# 30 2 * * * root /srv/report --all\n", ""},
+		{"etc/cron.d/shop", "DIR=/srv\n30 02 * * * root $DIR/report --all\n", "/etc/cron.d/shop,"},
 		{"etc/cron.d/shop", "30 3 * * * root /srv/report --all\n", ""},
 		{"etc/cron.d/shop", "30 2 * * * root /srv/report --all # on each host\n", ""},
 	} {
@@ -120,6 +122,24 @@ func TestCopyOfAJobThatCronRunsIsRefused(t *testing.T) {
 	}
 }
 
+func TestSameTextCanBeAnotherJob(t *testing.T) {
+	for name, pair := range map[string][2]crontab.Entry{
+		"another home":     {{Command: "cd ~/app && ./run", User: "alice"}, {Command: "cd ~/app && ./run"}},
+		"another variable": {{Command: "backup ${DB}", Env: []string{"DB=staging"}}, {Command: "backup ${DB}", Env: []string{"DB=live"}}},
+	} {
+		if cronJobOf(pair[0], "root") == cronJobOf(pair[1], "root") || cronJobOf(pair[0], "alice") != cronJobOf(pair[0], "root") {
+			t.Errorf("with %s, the jobs are %+v and %+v", name, cronJobOf(pair[0], "root"), cronJobOf(pair[1], "root"))
+		}
+	}
+}
+
+func TestLineOfTheSystemIsLeftToCron(t *testing.T) {
+	daily := cronJobOf(crontab.Entry{Command: "test -x /usr/sbin/anacron || { cd / && run-parts --report /etc/cron.daily; }"}, "root")
+	if err := daily.refusal("/etc/crontab"); !strings.HasSuffix(err.Error(), "leave it to cron, and remove this line") {
+		t.Error(err)
+	}
+}
+
 func TestRunningNodeReportsAJobThatCronGetsLater(t *testing.T) {
 	write := fakeCronHost(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -128,7 +148,9 @@ func TestRunningNodeReportsAJobThatCronGetsLater(t *testing.T) {
 
 		write("etc/cron.d/shop", "@daily root /srv/a\n@daily root /srv/b\n")
 		f.expect(hostCheckInterval+time.Second, 1, hooks.CopyFaults{InCron: hostRoot + "/etc/cron.d/shop"})
-		must(t, f.err) // there was nothing to reload
+		write("srv/shop.crontab", "@daily /srv/a\n@daily /srv/other\n") // an edit is not held up
+		f.expect(time.Minute, 2, hooks.CopyFaults{InCron: hostRoot + "/etc/cron.d/shop"})
+		write("srv/shop.crontab", "@daily /srv/a\n")
 		write("etc/cron.d/shop", "@daily root /srv/b\n")
 		f.expect(cronCheckInterval, 1, hooks.CopyFaults{})
 

@@ -2,6 +2,7 @@ package cronhost
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -23,12 +24,13 @@ func checkWorkDir(entry crontab.Entry) error {
 		return nil
 	}
 	path, home := deletedRelativePath(entry.Command), ownHome()
-	if path == "" || home == "/" || isWorkDir(home) { // a container gives / to a user without a home
+	isHomeless := home == "/" || home == "/nonexistent" // as in a container, or for the account of a service
+	if path == "" || isHomeless || isWorkDir(home) {
 		return nil
 	}
 	cd := "cd " + strings.ReplaceAll(shellword.Quote(workdir.Name()), "%", `\%`)
-	return crontab.Problem{Line: entry.Line, Text: fmt.Sprintf("it deletes by the relative path %q; cron would start it in %s, but highlander starts it in %s; "+
-		"write HOME=%[2]s above the line, or begin the command with: %[4]s &&", safeerr.Line(path, 80), home, workdir.Name(), cd)}
+	return crontab.Problem{Line: entry.Line, Text: fmt.Sprintf("it deletes by the relative path %q, and cron would start it in another directory; "+
+		"for cron's, write HOME=%s above the line; for highlander's, begin the command with: %s &&", safeerr.Line(path, 80), home, cd)}
 }
 
 // isWorkDir reports whether dir is highlander's directory, perhaps through a link such as /home.
@@ -41,50 +43,74 @@ func isWorkDir(dir string) bool {
 	return os.SameFile(named, own)
 }
 
-// deletedRelativePath returns the first relative path by which a shell command deletes files, before it has
+// deletedRelativePath returns the first relative path by which a shell command deletes files while it has not
 // changed to a definite directory. It returns "" if there is none.
 func deletedRelativePath(line string) string {
+	const never = math.MaxInt
+	settledAt := never // the depth of the subshell that has changed to a definite directory
+	named := map[string]bool{}
 	for _, pipeline := range shell.Pipelines(line) {
-		feedsRm := slices.ContainsFunc(pipeline, func(c shell.Command) bool {
-			args := shell.Unwrap(c.Texts())
-			return len(args) > 0 && filepath.Base(args[0]) == "xargs" && slices.ContainsFunc(args, func(arg string) bool { return filepath.Base(arg) == "rm" })
-		})
+		feedsRm := slices.ContainsFunc(pipeline, isXargsRm)
 		for _, command := range pipeline {
-			if script, ok := shell.ScriptOf(command.Texts()); ok && !runsElsewhere(command.Texts()) {
-				if path := deletedRelativePath(script); path != "" {
+			if command.Depth < settledAt {
+				settledAt = never
+			}
+			all := command.Texts()
+			args := shell.Unwrap(all)
+			switch {
+			case settledAt != never, len(args) == 0:
+			case slices.ContainsFunc(all[:len(all)-len(args)], directoryOption.MatchString):
+			case (args[0] == "cd" || args[0] == "pushd") && !slices.ContainsFunc(operands(args[1:], nil), isRelative):
+				settledAt = command.Depth
+			default:
+				if path := deletedBy(all, feedsRm, named); path != "" {
 					return path
 				}
 			}
-			args := shell.Unwrap(command.Texts())
-			if len(args) == 0 {
-				continue
-			}
-			if args[0] == "cd" && !slices.ContainsFunc(operands(args[1:], nil), isRelative) {
-				return ""
-			}
-			paths := deletedPaths(filepath.Base(args[0]), args[1:], feedsRm)
-			if i := slices.IndexFunc(paths, isRelative); i >= 0 {
-				return paths[i]
+			isTest := len(args) > 0 && (args[0] == "test" || args[0] == "[")
+			for _, word := range slices.Concat(command.Args, command.Files) {
+				named[word.Text] = named[word.Text] || !isTest && !strings.ContainsAny(word.Text, "*?")
 			}
 		}
 	}
 	return ""
 }
 
-// runsElsewhere reports whether the script of a command is not for a shell in this directory, as with ssh or psql.
-func runsElsewhere(args []string) bool {
-	args = shell.Unwrap(args)
-	return len(args) > 1 && !slices.Contains([]string{"sh", "bash", "dash", "ash", "ksh", "zsh"}, filepath.Base(args[0]))
+func isXargsRm(c shell.Command) bool {
+	args := shell.Unwrap(c.Texts())
+	return len(args) > 0 && filepath.Base(args[0]) == "xargs" && slices.ContainsFunc(args, func(arg string) bool { return filepath.Base(arg) == "rm" })
+}
+
+// deletedBy returns the first relative path by which one command deletes files, or "". named has the words that
+// the commands before it have used.
+func deletedBy(command []string, feedsRm bool, named map[string]bool) string {
+	args := shell.Unwrap(command)
+	program := filepath.Base(args[0])
+	if script, ok := shell.ScriptOf(command); ok && (len(args) == 1 || slices.Contains(shells, program)) { // not for ssh or psql
+		return deletedRelativePath(script)
+	}
+	paths := deletedPaths(program, args[1:], feedsRm)
+	if program == "rm" && !slices.ContainsFunc(args, recursiveOption.MatchString) {
+		// The line cleans up after itself, as in "dump >a.sql && upload a.sql && rm a.sql", which works anywhere.
+		paths = slices.DeleteFunc(paths, func(path string) bool { return named[path] })
+	}
+	if i := slices.IndexFunc(paths, isRelative); i >= 0 {
+		return paths[i]
+	}
+	return ""
 }
 
 var (
-	findOption     = regexp.MustCompile(`^-(?:[HLP]|O\d)$`)
-	findExpression = regexp.MustCompile(`^[-(!]`)
+	shells = []string{"sh", "bash", "dash", "ash", "ksh", "zsh"}
 
-	// rsyncOptionWithValue matches the options of rsync that take the next argument as their value.
-	rsyncOptionWithValue = regexp.MustCompile(`^-[a-zA-Z]*[efBMT]$|^--(?:(?:ex|in)clude|filter|rsh|suffix|bwlimit|port|chmod|chown|\w*timeout|max-delete|` +
-		`[\w-]+-(?:from|file|path|dest|dir|size|format|level|choice))$`)
-	remotePath = regexp.MustCompile(`^[^/]*:`)
+	directoryOption = regexp.MustCompile(`^-(?:[CD]|iu?|-chdir.*|-login)$`) // of env and sudo
+	recursiveOption = regexp.MustCompile(`^-[a-z]*[rR]|^--recursive$`)
+	findOption      = regexp.MustCompile(`^-(?:[HLP]|O\d)$`)
+	findExpression  = regexp.MustCompile(`^[-(!]`)
+
+	// rsyncOptionWithValue matches the options of rsync whose value may look like a path.
+	rsyncOptionWithValue = regexp.MustCompile(`^-[a-zA-Z]*[efT]$|^--(?:(?:ex|in)clude|filter|rsh|suffix|[\w-]+-(?:from|file|path|dest|dir))$`)
+	remotePath           = regexp.MustCompile(`^[^/]*:`)
 )
 
 // deletedPaths returns the paths that decide what a program deletes. feedsRm says that its output goes to "xargs rm".
@@ -97,7 +123,11 @@ func deletedPaths(program string, args []string, feedsRm bool) []string {
 	case program == "rm":
 		return operands(args, nil)
 	case program == "rsync" && hasOption("--del"): // a wrong source empties the destination
-		return slices.DeleteFunc(operands(args, rsyncOptionWithValue), remotePath.MatchString)
+		// A plain word in front of the last source is probably the value of some other option.
+		isValue := func(word string) bool {
+			return !strings.ContainsAny(word, "/.*") && !slices.Contains(args[max(0, len(args)-2):], word)
+		}
+		return slices.DeleteFunc(operands(args, rsyncOptionWithValue), func(word string) bool { return isValue(word) || remotePath.MatchString(word) })
 	case program == "find" && (feedsRm || hasOption("-delete") || hasOption("-exec")):
 		paths = slices.DeleteFunc(slices.Clone(args), findOption.MatchString)
 		if end := slices.IndexFunc(paths, findExpression.MatchString); end >= 0 {
@@ -128,4 +158,4 @@ func operands(args []string, optionWithValue *regexp.Regexp) (found []string) {
 }
 
 // isRelative reports whether a path is certainly relative. One that begins with an expansion may be absolute.
-func isRelative(path string) bool { return path != "" && !strings.ContainsAny(path[:1], "/~$`") }
+func isRelative(path string) bool { return path != "" && !strings.ContainsAny(path[:1], "/~$`{") }

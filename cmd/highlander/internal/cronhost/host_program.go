@@ -14,11 +14,17 @@ var builtins = strings.Fields(`. : alias builtin cd command echo eval exec exit 
 	trap true type ulimit umask unset wait`)
 
 // MissingProgram returns a program of a shell command that is certainly missing or not executable, or "". It looks
-// only at what runs in any case: the first pipeline, after any change of directory. path is the command's PATH.
+// only at the first pipeline, after any early exit and change of directory. path is the command's PATH.
 // isInWorkDir says that the command starts in highlander's directory, so that a relative path can be checked.
 func MissingProgram(command, path string, isInWorkDir bool) string {
 	pipelines := shell.Pipelines(command)
-	if len(pipelines) > 1 && slices.Index(pipelines[0][0].Texts(), "cd") == 0 {
+	runs := func(i int, program string) bool {
+		return len(pipelines) > i+1 && slices.Index(pipelines[i][0].Texts(), program) == 0
+	}
+	if runs(1, "exit") { // as in: [ $HIGHLANDER_STATE = warning ] && exit 0; mail
+		pipelines = pipelines[2:]
+	}
+	if runs(0, "cd") {
 		pipelines, isInWorkDir = pipelines[1:], false
 	}
 	if len(pipelines) == 0 {

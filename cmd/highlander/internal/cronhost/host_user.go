@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"os/user"
 	"runtime"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -21,6 +23,14 @@ type User struct {
 }
 
 var errUnknownUser = errors.New("this host has no such user")
+
+// ownName returns the name of highlander's user, or else its id.
+var ownName = sync.OnceValue(func() string {
+	if account, err := user.Current(); err == nil {
+		return account.Username
+	}
+	return strconv.Itoa(os.Geteuid())
+})
 
 func isUser(name string) bool {
 	_, err := lookupUser(name)

@@ -49,7 +49,6 @@ type Reloader struct {
 	handled snapshot // the last change that was applied or reported
 	isBad   bool     // handled has an error or a refusal
 
-	jobs   []Job      // of active
 	daemon cronDaemon // as it was at the last check
 	faults hooks.CopyFaults
 }
@@ -68,12 +67,13 @@ func (c snapshot) equal(other snapshot) bool {
 // It calls report with the result of each check of the file, and then update if it reloads the jobs.
 // It calls reportFaults when those change.
 func NewReloader(file *File, content Content, jobs []Job, log *slog.Logger, update func([]Job), report func(error), reportFaults func(hooks.CopyFaults)) *Reloader {
+	file.running = jobs
 	first := snapshot{Content: content}
 	failed := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "highlander_cron_reload_failed",
 		Help: "1 if the crontab file of this process is bad or missing, else 0.",
 	})
-	return &Reloader{file: file, log: log, update: update, report: report, reportFaults: reportFaults, failed: failed, jobs: jobs, active: first, handled: first}
+	return &Reloader{file: file, log: log, update: update, report: report, reportFaults: reportFaults, failed: failed, active: first, handled: first}
 }
 
 // Metric returns the gauge that is 1 while the file is bad or missing.
@@ -131,7 +131,7 @@ func (r *Reloader) Run(ctx context.Context, requests <-chan struct{}) {
 // the daemon may be on a standby, and its copy may be about to be removed.
 func (r *Reloader) checkCron(daemon cronDaemon) {
 	faults := r.faults
-	r.daemon, faults.InCron = daemon, daemon.originalOf(r.jobs)
+	r.daemon, faults.InCron = daemon, daemon.originalOf(r.file.running)
 	if faults.InCron != "" && faults.InCron != r.faults.InCron {
 		r.log.Error("this host's cron daemon runs a job of the crontab too; remove it there", "file", r.file.Path, "original", faults.InCron)
 	}
@@ -153,9 +153,9 @@ func (r *Reloader) setFaults(faults hooks.CopyFaults) {
 
 // checkRefusals reports a refusal that a change of the host has caused or ended, such as a new time zone. Otherwise
 // the first sign would be that no node starts after a reboot. Bad lines do not count, because the lookup of a user
-// may fail for a moment, and checkCron reports the cron daemon.
+// may fail for a moment.
 func (r *Reloader) checkRefusals() {
-	if r.handled.err != nil || r.faults.InCron != "" {
+	if r.handled.err != nil {
 		return
 	}
 	if jobs, _, err := r.file.Parse(r.handled.Content); len(jobs) > 0 && (err != nil) != r.isBad {
@@ -213,7 +213,7 @@ func (r *Reloader) reload(content snapshot) {
 	}
 
 	isOldFile := r.faults.Stale && content.equal(r.active)
-	r.active, r.jobs = content, jobs
+	r.active, r.file.running = content, jobs
 	if r.faults.InCron != "" { // the edit may have removed the job
 		r.checkCron(r.daemon)
 	}

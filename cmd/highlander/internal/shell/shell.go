@@ -4,6 +4,7 @@ package shell
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
 	"mvdan.cc/sh/v3/syntax"
@@ -13,6 +14,8 @@ import (
 type Command struct {
 	Variables []string // the names that are assigned in front of the program
 	Args      []Word   // the program and its arguments
+	Files     []Word   // the targets of its redirections
+	Depth     int      // how many subshells in parentheses enclose it
 }
 
 // Word is a word of a command.
@@ -32,19 +35,27 @@ func Pipelines(line string) (pipelines []Pipeline) {
 		return nil
 	}
 	isPiped := map[*syntax.Stmt]bool{}
+	var subshells []*syntax.Subshell // around the current statement
 	syntax.Walk(file, func(node syntax.Node) bool {
 		statement, ok := node.(*syntax.Stmt)
 		if !ok {
 			_, isWord := node.(*syntax.Word)
 			return !isWord
 		}
+		subshells = slices.DeleteFunc(subshells, func(s *syntax.Subshell) bool { return !s.End().After(statement.Pos()) })
+		command := commandOf(line, statement)
+		command.Depth = len(subshells)
+		if subshell, ok := statement.Cmd.(*syntax.Subshell); ok {
+			subshells = append(subshells, subshell)
+		}
+
 		switch list, isList := statement.Cmd.(*syntax.BinaryCmd); {
 		case isList:
 			isPiped[list.Y] = list.Op == syntax.Pipe || list.Op == syntax.PipeAll
 		case isPiped[statement]:
-			pipelines[len(pipelines)-1] = append(pipelines[len(pipelines)-1], commandOf(line, statement))
+			pipelines[len(pipelines)-1] = append(pipelines[len(pipelines)-1], command)
 		default:
-			pipelines = append(pipelines, Pipeline{commandOf(line, statement)})
+			pipelines = append(pipelines, Pipeline{command})
 		}
 		return true
 	})
@@ -60,6 +71,9 @@ func (c Command) Texts() (texts []string) {
 }
 
 func commandOf(line string, statement *syntax.Stmt) (c Command) {
+	for _, redirection := range statement.Redirs {
+		c.Files = append(c.Files, wordOf(line, redirection.Word.Parts, false))
+	}
 	if call, ok := statement.Cmd.(*syntax.CallExpr); ok {
 		for _, assignment := range call.Assigns {
 			c.Variables = append(c.Variables, assignment.Name.Value)
