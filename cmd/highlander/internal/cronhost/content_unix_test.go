@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -89,29 +90,33 @@ func TestRenamedFileIsReportedUntilItIsReadAgain(t *testing.T) {
 // follower has what a reloader has reported.
 type follower struct {
 	t      *testing.T
-	jobs   []Job
-	err    error
-	faults hooks.CopyFaults
+	jobs   atomic.Int64
+	isBad  atomic.Bool
+	faults atomic.Pointer[hooks.CopyFaults]
 }
 
 // follow starts a reloader in a synctest bubble.
 func follow(t *testing.T, path string) *follower {
-	file, f := crontabAt(path), &follower{t: t}
+	file := crontabAt(path)
 	content, err := file.Load()
 	must(t, err)
-	f.jobs, _, err = file.Parse(content)
+	jobs, _, err := file.Parse(content)
 	must(t, err)
-	r := NewReloader(file, content, f.jobs, slog.New(slog.DiscardHandler),
-		func(jobs []Job) { f.jobs = jobs }, func(err error) { f.err = err }, func(faults hooks.CopyFaults) { f.faults = faults })
-	go r.Run(t.Context(), nil)
+
+	f := &follower{t: t}
+	update := func(jobs []Job) { f.jobs.Store(int64(len(jobs))) }
+	reportFaults := func(faults hooks.CopyFaults) { f.faults.Store(&faults) }
+	update(jobs)
+	reportFaults(hooks.CopyFaults{})
+	go NewReloader(file, content, jobs, slog.New(slog.DiscardHandler), update, func(err error) { f.isBad.Store(err != nil) }, reportFaults).Run(t.Context(), nil)
 	synctest.Wait()
 	return f
 }
 
-func (f *follower) expect(after time.Duration, jobs int, faults hooks.CopyFaults) {
+func (f *follower) expect(after time.Duration, jobs int64, faults hooks.CopyFaults) {
 	f.t.Helper()
-	if synctest.Sleep(after); len(f.jobs) != jobs || f.faults != faults {
-		f.t.Errorf("there are %d jobs with the faults %+v, want %d with %+v", len(f.jobs), f.faults, jobs, faults)
+	if synctest.Sleep(after); f.jobs.Load() != jobs || *f.faults.Load() != faults {
+		f.t.Errorf("there are %d jobs with the faults %+v, want %d with %+v", f.jobs.Load(), *f.faults.Load(), jobs, faults)
 	}
 }
 

@@ -156,12 +156,13 @@ func TestRunningNodeReportsAJobThatCronGetsLater(t *testing.T) {
 
 		// An added line waits until cron no longer has it.
 		write("srv/shop.crontab", "@daily /srv/a\n@daily /srv/b\n")
-		if f.expect(time.Minute, 1, hooks.CopyFaults{}); f.err == nil {
+		if f.expect(time.Minute, 1, hooks.CopyFaults{}); !f.isBad.Load() {
 			t.Error("the reload was not refused")
 		}
 		write("etc/cron.d/shop", "")
-		f.expect(cronCheckInterval, 2, hooks.CopyFaults{})
-		must(t, f.err)
+		if f.expect(cronCheckInterval, 2, hooks.CopyFaults{}); f.isBad.Load() {
+			t.Error("the reload is still refused")
+		}
 	})
 }
 
