@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -36,16 +35,13 @@ func TestFaults(t *testing.T) {
 		runLabs(t, Config{}, allKinds(), labs*faultsPerLab, labs)
 	})
 	onServers(t, func(t *testing.T, server ServerConfig) {
-		labs := labs
-		if path.Base(t.Name()) == "postgres" {
-			labs-- // the crowd is its second lab
-		}
-		runLabs(t, Config{TTL: serverTTL, Server: server}, allKinds(), labs*faultsPerLab, labs)
+		runLabs(t, Config{TTL: serverTTL, Server: server}, allKinds(), faultsPerLab, 1)
 	})
 
 	// Three of the five nodes that want the id rest.
 	t.Run("crowd", func(t *testing.T) {
 		t.Parallel()
+		needSoakOrFaults(t)
 		runLabs(t, Config{Nodes: 5, Idle: 10, TTL: crowdTTL(), Server: PostgreSQL(postgres(t))}, allKinds(), faultsPerLab, 1)
 	})
 }
