@@ -52,6 +52,7 @@ func TestUnreadFileWithJobsIsReportedUnlessItIsALeftover(t *testing.T) {
 	}{
 		{"backup.conf", job, true},
 		{"shop.example.com", job, true},
+		{"mysql.backup", job, true},
 		{"notes.txt", "The backup runs at 2:30.\n# @daily ./old\n", false},
 		{"shop~", job, false},
 		{"#shop#", job, false},
