@@ -14,6 +14,7 @@ type disk struct {
 	records map[string]Record
 
 	optional bool
+	skipped  bool          // a slow write is skipped, as for a default folder
 	delay    time.Duration // the longest time that a write takes
 	hangs    bool          // writes do not end meanwhile
 	err      error         // writes fail with it
@@ -81,6 +82,14 @@ func (d *disk) begin(p *process, w *Write) {
 	}
 	d.pending = w
 	d.writes++
+
+	if d.skipped {
+		p.w.after(SlowWrite, func() {
+			if p.alive && d.pending == w {
+				p.run(func() { p.input(p.node.SkipFolder) })
+			}
+		})
+	}
 
 	var end func()
 	end = func() {
