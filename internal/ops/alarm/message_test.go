@@ -1,7 +1,9 @@
 package alarm
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"highlander"
 	"highlander/internal/crontab/cronline"
@@ -15,6 +17,20 @@ func TestProblemsNameTheirLines(t *testing.T) {
 	m := ofProblems([]idProblem{hangs("a", cronline.Source{Line: 3, Command: "./sync"}), hangs("b", cronline.Source{}), hangs("c", cronline.Source{Line: 7})})
 	if want := "a: run hangs\nline 3: ./sync\nb: run hangs\nc: run hangs\nline 7"; m.Text != want {
 		t.Errorf("got %q, want %q", m.Text, want)
+	}
+}
+
+func TestMissedTicksAreListedInTheOrderOfTheirRepair(t *testing.T) {
+	missed := func(id string, tick time.Time) idProblem {
+		return idProblem{id: id, problem: problems.Problem{Kind: problems.TickMissed, Subject: id, Tick: tick}}
+	}
+	midnight := time.Date(2027, 3, 1, 0, 0, 0, 0, time.UTC)
+	m := ofProblems([]idProblem{missed("a-purge", midnight), missed("z-backup", midnight.Add(-time.Minute))})
+	if !strings.HasPrefix(m.Text, "z-backup") || !strings.HasSuffix(m.Text, "a-purge") {
+		t.Errorf("the backup is not listed first:\n%s", m.Text)
+	}
+	if m.ID != "a-purge" || !m.Failure.Tick.Equal(midnight) {
+		t.Errorf("the message has the id %s and the tick %v, want those of the first id", m.ID, m.Failure.Tick)
 	}
 }
 
