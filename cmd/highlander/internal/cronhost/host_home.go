@@ -69,7 +69,9 @@ func deletedRelativePath(line string) string {
 			}
 			isTest := len(args) > 0 && (args[0] == "test" || args[0] == "[")
 			for _, word := range slices.Concat(command.Args, command.Files) {
-				named[word.Text] = named[word.Text] || !isTest && !strings.ContainsAny(word.Text, "*?")
+				if path := word.Text[strings.IndexByte(word.Text, '=')+1:]; !isTest && !strings.ContainsAny(path, "*?") { // also in --file=PATH
+					named[filepath.Clean(path)] = true
+				}
 			}
 		}
 	}
@@ -81,7 +83,7 @@ func isXargsRm(c shell.Command) bool {
 	return len(args) > 0 && filepath.Base(args[0]) == "xargs" && slices.ContainsFunc(args, func(arg string) bool { return filepath.Base(arg) == "rm" })
 }
 
-// deletedBy returns the first relative path by which one command deletes files, or "". named has the words that
+// deletedBy returns the first relative path by which one command deletes files, or "". named has the paths that
 // the commands before it have used.
 func deletedBy(command []string, feedsRm bool, named map[string]bool) string {
 	args := shell.Unwrap(command)
@@ -92,7 +94,7 @@ func deletedBy(command []string, feedsRm bool, named map[string]bool) string {
 	paths := deletedPaths(program, args[1:], feedsRm)
 	if program == "rm" && !slices.ContainsFunc(args, recursiveOption.MatchString) {
 		// The line cleans up after itself, as in "dump >a.sql && upload a.sql && rm a.sql", which works anywhere.
-		paths = slices.DeleteFunc(paths, func(path string) bool { return named[path] })
+		paths = slices.DeleteFunc(paths, func(path string) bool { return named[filepath.Clean(path)] })
 	}
 	if i := slices.IndexFunc(paths, isRelative); i >= 0 {
 		return paths[i]

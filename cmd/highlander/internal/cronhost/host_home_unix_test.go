@@ -47,6 +47,8 @@ func TestCommandThatDeletesByARelativePathIsRecognized(t *testing.T) {
 		"rsync -aze ssh --delete --exclude tmp /srv/ backup:data": "",
 		"cd /srv && find tmp -delete":                             "",
 		"dump >a.sql && upload && rm -f a.sql":                    "",
+		"dump >./a.sql && rm a.sql":                               "",
+		"pg_dump --file=a.sql db && rm ./a.sql":                   "",
 		"tar czf a.tgz /srv && scp a.tgz b: && rm a.tgz":          "",
 		"rsync -a --delete --modify-window 1 /srv/ /mnt/":         "",
 		"pushd /tmp && (rm -rf x) && rm -r y":                     "",
