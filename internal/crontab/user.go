@@ -78,7 +78,7 @@ func classifyFirstWord(text string) firstWord {
 	switch {
 	case first == "root":
 		return certainlyUser
-	case rest == "" || !userName.MatchString(first) || scriptName.MatchString(first) || isCommonProgram(first) || argument.MatchString(rest):
+	case rest == "" || !userName.MatchString(first) || scriptName.MatchString(first) || IsCommonProgram(first) || argument.MatchString(rest):
 		return notUser
 	case slices.Contains(certainUsers, first) || shellSyntax.MatchString(rest):
 		return certainlyUser
@@ -86,7 +86,7 @@ func classifyFirstWord(text string) firstWord {
 
 	// The listed words do not count as programs here, because they are also common as subcommands,
 	// as in "shop exec" and "shop test".
-	isProgram := isCommonProgram(second) && !slices.Contains([]string{"exec", "export", "test", "set", "service"}, second) || second == "node"
+	isProgram := IsCommonProgram(second) && !slices.Contains([]string{"exec", "export", "test", "set", "service"}, second) || second == "node"
 	isCommand := isProgram || isPath
 
 	switch {
@@ -118,7 +118,8 @@ func classifyUserOrProgram(name string, beforeProgram, beforePath bool) firstWor
 	return perhapsUser
 }
 
-func isCommonProgram(word string) bool {
+// IsCommonProgram reports whether a word is in a fixed list of programs with which commands often begin.
+func IsCommonProgram(word string) bool {
 	return slices.Contains(programs, word) || slices.Contains(programs, strings.TrimRight(word, "0123456789.-"))
 }
 

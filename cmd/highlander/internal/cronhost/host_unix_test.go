@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -164,6 +165,17 @@ func TestMissingProgram(t *testing.T) {
 	} {
 		if program := MissingProgram(command, bin, false); (program != "") != want {
 			t.Errorf("%q: the missing program is %q", command, program)
+		}
+	}
+}
+
+func TestCommandIsToldFromAnArgument(t *testing.T) {
+	for line, want := range map[string]bool{
+		"borg borgmatic": true, "restic find /tmp -delete": true, "restic flock /run/a backup": true, "node /srv/a.sh": true,
+		"restic prune": false, "restic backup /srv": false, "node node_modules/.bin/knex": false, "node /bin/sh": false,
+	} {
+		if got := isFollowedByCommand(strings.Fields(line)); got != want {
+			t.Errorf("%s: got %t", line, got)
 		}
 	}
 }

@@ -18,9 +18,6 @@ var (
 	scriptOption = regexp.MustCompile(`^-[a-z]*c$`)
 )
 
-// IsWrapper reports whether a program executes its arguments.
-func IsWrapper(program string) bool { return slices.Contains(wrappers, program) }
-
 // ScriptOf returns the script of a command such as "sh -c SCRIPT".
 func ScriptOf(args []string) (script string, ok bool) {
 	if last := len(args) - 1; last >= 2 && scriptOption.MatchString(args[last-1]) {
@@ -35,7 +32,7 @@ func Unwrap(args []string) []string {
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
 		switch name := filepath.Base(arg); {
-		case IsWrapper(name):
+		case slices.Contains(wrappers, name):
 			wantsLockFile = name == "flock"
 		case optionWithValue.MatchString(arg):
 			i++
