@@ -71,7 +71,7 @@ are added later.`,
 		send: (*cron.Client).Pause,
 		done: "is paused",
 		ifForgotten: "the cluster lacks state folders that work and last, and without them a restart of all nodes forgets the pause; " +
-			"check that each node has state=DIR in its gossip:// URL, and room on that disk",
+			"check that each node has state=DIR in its gossip:// URL, and a disk that answers and has room",
 	}, {
 		name:  "resume",
 		short: "Resume a paused job or crontab",
