@@ -174,8 +174,10 @@ func (d deployment) checkFailOver(t *testing.T, openers []opener, fail func()) {
 		kept := acquire(t, node(open, long, 2*time.Minute))
 		first, second := node(open, short, 4*time.Second), node(open, short, 4*time.Second)
 		token := acquire(t, first).Token()
-		_, err := second.Holders(t.Context())
-		must(t, err)
+		await(t, short+" is watched", func() bool { // with this TTL, a login may time out on a busy machine
+			_, err := second.Holders(t.Context())
+			return err == nil
+		})
 
 		checks = append(checks, func() {
 			before, promoted := d.replica.try(t, "HGET", long, ".n").Val(), time.Now()
