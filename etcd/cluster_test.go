@@ -37,7 +37,7 @@ func TestCluster(t *testing.T) {
 				must(t, err)
 			}
 		}})
-		f.Faults = append(f.Faults, harms(server, prefix)...)
+		f.Faults = append(f.Faults, netproxy.Edits(f.TTL, harms(server, prefix)...)...)
 		return f
 	})
 }

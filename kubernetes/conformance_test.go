@@ -31,20 +31,20 @@ func TestCluster(t *testing.T) {
 		f := netproxy.Fixture(t, server, n.addr(), 6*time.Second, func(addr string, options ...store.Option) (*store.Cluster, error) {
 			return kubernetes.Open(n.urlAt(addr), options...)
 		})
-		f.Faults = append(f.Faults, []highlandertest.Fault{
-			{Name: "the rights are taken away", Do: func(*testing.T, highlander.Cluster, string) (allow func()) {
-				n.rights.deny()
-				return n.rights.allow
-			}},
-			{Name: "all objects are deleted", Do: func(t *testing.T, _ highlander.Cluster, _ string) func() {
+		f.Faults = append(f.Faults, highlandertest.Fault{Name: "the rights are taken away", Do: func(*testing.T, highlander.Cluster, string) (allow func()) {
+			n.rights.deny()
+			return n.rights.allow
+		}})
+		f.Faults = append(f.Faults, netproxy.Edits(f.TTL,
+			highlandertest.Fault{Name: "all objects are deleted", Do: func(t *testing.T, _ highlander.Cluster, _ string) func() {
 				must(t, n.leases().DeleteCollection(t.Context(), meta.DeleteOptions{}, meta.ListOptions{}))
 				return func() {}
 			}},
-			{Name: "the object is emptied", Do: func(_ *testing.T, _ highlander.Cluster, id string) func() {
+			highlandertest.Fault{Name: "the object is emptied", Do: func(_ *testing.T, _ highlander.Cluster, id string) func() {
 				n.edit("highlander.id."+id, func(o *coordination.Lease) { o.Spec = coordination.LeaseSpec{} })
 				return func() {}
 			}},
-		}...)
+		)...)
 		return f
 	})
 }

@@ -38,11 +38,13 @@ func TestCluster(t *testing.T) {
 				admin(t, server, "set global read_only = 1")
 				return func() { admin(t, server, "set global read_only = 0") }
 			}},
+		)
+		f.Faults = append(f.Faults, netproxy.Edits(f.TTL,
 			harm("its record is overwritten", "update $table set value = 'mine!' where record_key = 'id/$id'"),
 			harm("its record is deleted", "delete from $table where record_key = 'id/$id'"),
 			harm("the table is truncated", "truncate $table"),
 			harm("the table is dropped", "drop table $table"),
-		)
+		)...)
 		return f
 	})
 }

@@ -54,9 +54,11 @@ func testCluster(t *testing.T, server *servers.Postgres, addr string, faults []s
 		f.Faults = append(f.Faults,
 			highlandertest.Fault{Name: "the credentials are denied", Do: deny},
 			harm("all sessions are terminated", endSessions),
+		)
+		f.Faults = append(f.Faults, netproxy.Edits(f.TTL,
 			harm("its record is deleted", `delete from $schema.records where key = 'id/$id'`),
 			harm("the table is dropped", `drop schema $schema cascade`),
-		)
+		)...)
 		if faults != nil {
 			f.Faults = slices.DeleteFunc(f.Faults, func(f highlandertest.Fault) bool { return !slices.Contains(faults, f.Name) })
 		}

@@ -27,7 +27,7 @@ func TestCluster(t *testing.T) {
 			server.do(t, "ACL", "SETUSER", "app", "resetpass", ">another")
 			return func() { server.do(t, "ACL", "SETUSER", "app", "resetpass", ">secret") }
 		}})
-		f.Faults = append(f.Faults, harms(server, prefix)...)
+		f.Faults = append(f.Faults, netproxy.Edits(f.TTL, harms(server, prefix)...)...)
 		return f
 	})
 }

@@ -35,7 +35,7 @@ func TestCluster(t *testing.T) {
 			must(t, server.setPassword("another"))
 			return func() { must(t, server.setPassword("secret")) }
 		}})
-		f.Faults = append(f.Faults, harms(server, bucket)...)
+		f.Faults = append(f.Faults, netproxy.Edits(f.TTL, harms(server, bucket)...)...)
 		return f
 	})
 }
