@@ -3,6 +3,7 @@ package highlandertest
 import (
 	"fmt"
 	"maps"
+	"strings"
 
 	"highlander"
 	"highlander/internal/hooks"
@@ -44,11 +45,18 @@ func (s *script) seeHints(want map[string]string) {
 		report, err := viewer.Inspect(s.ctx)
 		got := map[string]string{}
 		for _, member := range report.Members {
-			got[member.Node] = member.Hint
+			got[member.Node] = published(member.Hint)
 		}
 		if err == nil && !maps.Equal(got, want) {
 			err = fmt.Errorf("it sees %q", got)
 		}
 		return err
 	})
+}
+
+// published returns a hint without what Inspect has added to it, as it does after any stall of the server.
+func published(hint string) string {
+	all := hooks.ParseHint(hint)
+	added := hooks.Hint{ServerReturns: all.ServerReturns, Hosts: all.Hosts}
+	return strings.TrimSuffix(strings.TrimSuffix(hint, added.String()), "&")
 }
