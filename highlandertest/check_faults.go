@@ -29,10 +29,10 @@ func (s *script) outage(fault Fault) {
 		s.opts.StopWithin = ttl / 10 // the holder does not give up early
 	}
 	l := s.acquire(a, "id")
+	lost := s.whenDone(l) // on a busy machine, any of the next steps may take longer than the lease
 	waiters := []*waiter{s.start(b, "id"), s.start(c, "id")}
 	s.traffic()
 	before := l.Expires()
-	lost := s.whenDone(l) // on a busy machine, the fault and the new node may take longer than the lease
 	resume := sync.OnceFunc(fault.Do(s.t, a, "id"))
 	defer resume()
 	waiters = append(waiters, s.start(s.open("d"), "id"))
