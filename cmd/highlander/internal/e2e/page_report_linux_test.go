@@ -20,6 +20,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"highlander"
+	"highlander/internal/test/suite"
 	"highlander/ui"
 )
 
@@ -27,6 +28,8 @@ import (
 func expectText(t *testing.T, page context.Context, selector, pattern string) {
 	t.Helper()
 	wanted := regexp.MustCompile(pattern)
+	page, cancel := context.WithTimeout(page, suite.Timeout)
+	defer cancel()
 	for text := ""; !wanted.MatchString(text); time.Sleep(50 * time.Millisecond) {
 		next, err := chromedp.Run(page, chromedp.Evaluate[string](`document.querySelector(`+strconv.Quote(selector)+`)?.textContent ?? ""`))
 		if err != nil {

@@ -31,7 +31,7 @@ func browser(t testing.TB, extra ...chromedp.ExecAllocatorOption) context.Contex
 	if os.Getuid() == 0 {
 		options = append(options, chromedp.NoSandbox) // it does not start as root else
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*suite.Timeout) // for the start and all steps of a test
+	ctx, cancel := context.WithTimeout(t.Context(), 5*suite.Timeout) // for a browser that hangs; each wait has its own time-out
 	t.Cleanup(cancel)
 	ctx, cancel = chromedp.NewExecAllocator(ctx, append(options, extra...)...)
 	t.Cleanup(cancel)
