@@ -77,7 +77,8 @@ func Fixture(t *testing.T, server Server, addr string, ttl time.Duration, open f
 
 // Edits adapts faults that delete or overwrite records, so that the suite's new node starts a TTL after the edit.
 // A node that starts sooner has never seen the lease, and gives the holder only 0.3 s to write it back (rule Pause).
-// A busy machine can take longer, so only the tests in virtual time start a node at once.
+// A busy machine can take longer, so only the tests in virtual time start a node at once. The delay does not
+// help with an overwritten value on Redis, which the holder notices only when the new node writes that record.
 func Edits(ttl time.Duration, edits ...highlandertest.Fault) (faults []highlandertest.Fault) {
 	for _, edit := range edits {
 		faults = append(faults, highlandertest.Fault{Name: edit.Name, Do: func(t *testing.T, holder highlander.Cluster, id string) func() {
