@@ -54,9 +54,9 @@ func (s *script) seeHints(want map[string]string) {
 	})
 }
 
-// published returns a hint without what Inspect has added to it, as it does after any stall of the server.
+// published returns the part of a hint that its node has published. After a stall of the server, Inspect appends
+// the time at which the server answered again.
 func published(hint string) string {
-	all := hooks.ParseHint(hint)
-	added := hooks.Hint{ServerReturns: all.ServerReturns, Hosts: all.Hosts}
+	added := hooks.Hint{ServerReturns: hooks.ParseHint(hint).ServerReturns}
 	return strings.TrimSuffix(strings.TrimSuffix(hint, added.String()), "&")
 }

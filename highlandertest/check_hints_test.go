@@ -1,11 +1,12 @@
 package highlandertest
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"testing/synctest"
-	"time"
 
+	"highlander"
 	"highlander/internal/hooks"
 )
 
@@ -13,14 +14,24 @@ import (
 func TestHintsAreCheckedAfterAStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := open(t, onServer)
+		hints := map[string]string{}
 		for _, node := range s.nodes {
 			hooks.NodeOf(node).Publish("member")
+			hints[node.Node()] = "member"
 		}
-		time.Sleep(serverTTL)
+		s.seeHints(hints)
+
 		hang := slices.IndexFunc(s.fixture.Faults, func(f Fault) bool { return f.Name == "the server hangs" })
 		resume := s.fixture.Faults[hang].Do(t, s.nodes[0], "")
-		time.Sleep(serverTTL)
+		synctest.Sleep(serverTTL) // the length of the stall
 		resume()
+		s.eventually("a report shows the stall", func() error {
+			report, err := s.nodes[0].Inspect(s.ctx)
+			if err == nil && !slices.ContainsFunc(report.Members, func(m highlander.Member) bool { return published(m.Hint) != m.Hint }) {
+				err = fmt.Errorf("the members are %+v", report.Members)
+			}
+			return err
+		})
 		showHints(s)
 	})
 }
