@@ -30,6 +30,7 @@ type Port struct {
 	udp     hooks.Packets
 	dialUDP hooks.Dial
 	isFree  func(port int) bool // whether no process has another port of this address
+	binding sync.Mutex          // keeps one call of canBind from taking another's socket for a node
 
 	// Dial and Send reach other nodes. Tests replace them to inject faults.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
@@ -61,6 +62,8 @@ func (p *Port) bind(addr netip.AddrPort) (err error) {
 // canBind reports whether another UDP port of p's address is free. A node that starts in that moment
 // takes the next port.
 func (p *Port) canBind(port int) bool {
+	p.binding.Lock()
+	defer p.binding.Unlock()
 	udp, err := net.ListenUDP("udp", &net.UDPAddr{IP: p.Addr().IP, Zone: p.Addr().Zone, Port: port})
 	if err == nil {
 		_ = udp.Close()
