@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -25,6 +26,13 @@ type attemptEnd struct {
 	background Background
 	detached   bool // Job.Run continues, only to supervise daemons: see [cronline.Detach]
 	evidence   hooks.Evidence
+}
+
+// isPlannedStop reports whether a shutdown or a move has interrupted the attempt. It reads the text, because an
+// attemptReport carries nothing else.
+func (e attemptEnd) isPlannedStop() bool {
+	isCause := func(err error) bool { return strings.HasPrefix(e.cause, err.Error()) }
+	return e.outcome == Interrupted && (isCause(highlander.ErrShutdown) || isCause(highlander.ErrMoved))
 }
 
 // attempt is the holder's handle on one call of Job.Run, which runs in its own goroutine.

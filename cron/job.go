@@ -102,8 +102,9 @@ type Job struct {
 	Retries    int
 	RetryDelay time.Duration
 
-	// Rerun starts an interrupted run again, up to three times. Set it only for an idempotent job,
-	// because the interrupted attempt may have done some or all of its work.
+	// Rerun starts an interrupted run again: after every shutdown or move, and up to three times after
+	// a crash, a lost lease or [ErrInterrupted]. Set it only for an idempotent job, because the
+	// interrupted attempt may have done some or all of its work.
 	Rerun bool
 
 	// Overlap starts a tick while earlier runs are still going, up to ten at once, so Run is called

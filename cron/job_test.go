@@ -296,6 +296,35 @@ func TestRerunsAreLimited(t *testing.T) {
 	})
 }
 
+func TestOnlyCrashesAndLostLeasesUseUpReruns(t *testing.T) {
+	inWorld(t, func(w *world) {
+		job := Job{Schedule: "0 1 * * *", Run: taking(10 * time.Hour), Rerun: true}
+		stop := w.serve("a", job)
+		w.until("1h")
+		for _, name := range []string{"b", "c", "d", "e", "f"} { // deploys
+			synctest.Sleep(time.Minute)
+			stop()
+			stop = w.serve(name, job)
+		}
+		w.serve("g", job)
+		for range 4 {
+			synctest.Sleep(time.Minute)
+			must(w.t, w.Node("operator").Move(w.t.Context(), "job", ""))
+		}
+		for attempts := 10; attempts <= 13; attempts++ {
+			synctest.Sleep(time.Minute)
+			if run := w.status().Running; run == nil || run.Attempts != attempts {
+				w.t.Fatalf("the run is %+v, want attempt %d", run, attempts)
+			}
+			w.Expire("job")
+		}
+		w.until("2h")
+		if status := w.status(); status.Running != nil || status.Counts != (Counts{Interrupted: 1}) {
+			w.t.Errorf("after four lost leases: %+v", status)
+		}
+	})
+}
+
 func TestFailureIsRecordedAndTheNextTickRuns(t *testing.T) {
 	for want, run := range map[string]func(context.Context) error{
 		"boom":        failing,

@@ -172,6 +172,11 @@ func (r *Run) isFailure() bool {
 	return r.Ending == Failed || r.Cause == highlander.ErrUnhealthy || r.Cause == cron.ErrTimeout
 }
 
+// usesUpRerun reports whether an attempt counts towards maxReruns: it has neither failed, nor stopped for a shutdown or a move.
+func (r *Run) usesUpRerun() bool {
+	return !r.isFailure() && r.Cause != highlander.ErrShutdown && r.Cause != highlander.ErrMoved
+}
+
 // Outage is a time in which processes could not use the server, or their embedded cluster.
 type Outage struct {
 	Span

@@ -103,7 +103,7 @@ func (c onceRule) isRetryOrRerun(job Job, attempts []*Run, next *Run) bool {
 	if previous.isFailure() && c.countFailures(job, attempts[:len(attempts)-1]) < job.Retries {
 		return true
 	}
-	if !job.Rerun || len(attempts)-len(filter(attempts, (*Run).isFailure)) > maxReruns {
+	if !job.Rerun || len(filter(attempts, (*Run).usesUpRerun)) > maxReruns {
 		return false
 	}
 	return previous.outcome() == cron.Interrupted || c.excusesRerun(job, previous, next)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/cron"
 )
 
 func expectOverruns(t *testing.T, j *Journal, want int) {
@@ -54,5 +55,24 @@ func TestOutageEndsNoProcessWhoseChildrenHarmNobody(t *testing.T) {
 			t.Errorf("the job has %d runs, want one that outlasts its lease, and the next", len(runs))
 		}
 		expectOverruns(t, j, 0)
+	})
+}
+
+// Each deploy stops the run several times.
+func TestLongRunIsRerunThroughEveryDeploy(t *testing.T) {
+	s := Story{
+		Program:  Program{Jobs: []Job{{ID: "export", Checkpoint: true, Every: 10 * time.Minute, Takes: 3 * time.Minute, Drain: second, Rerun: true}}},
+		Replicas: replicasOn("a", "b", "c"),
+		Events: []Event{
+			{After: 610 * second, Action: Deploy{Version: oldVersion, Replicas: 3, MinReady: 5 * second}},
+			{After: 60 * second, Action: Deploy{Version: oldVersion, Replicas: 3, MinReady: 5 * second}},
+			{After: 60 * second, Action: Deploy{Version: oldVersion, Replicas: 3, MinReady: 5 * second}},
+		},
+		Quiet: 5 * time.Minute,
+	}
+	playOn(t, servers[:1], s, func(t *testing.T, j *Journal) {
+		if runs := j.RunsOf("export"); len(runs) <= maxReruns+1 || last(runs).outcome() != cron.Succeeded {
+			t.Errorf("the job has %d attempts, want more than %d, and the last to succeed", len(runs), maxReruns+1)
+		}
 	})
 }
