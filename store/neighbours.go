@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"highlander/internal/hooks"
 	"highlander/internal/sys/lifefile"
 	"highlander/store/internal/leasing"
 )
@@ -41,9 +42,11 @@ func (c *Cluster) createLifeFile() {
 // closeLifeFile closes the node's life file, which the highlander command may have created. If the
 // server has not confirmed the end of the session, the file stays as a proof for the next process.
 func (c *Cluster) closeLifeFile(sessionEnded bool) {
-	if own := lifefile.Of(c.config.Name); sessionEnded {
+	switch own := lifefile.Of(c.config.Name); {
+	case sessionEnded:
 		own.Close()
-	} else {
+	case hooks.NodeOf(c).MustExit.Load(): // a child is still running, so only the exit of the process may close the file
+	default:
 		own.Leave(c.stoppedAt())
 	}
 }
