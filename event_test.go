@@ -124,7 +124,8 @@ func TestLogSaysWhetherAChildThatIsDoneRunsElsewhere(t *testing.T) {
 // idleJob is a scheduled job whose next tick never comes.
 type idleJob struct{}
 
-func (idleJob) DrainTime() time.Duration { return 0 }
+func (idleJob) DrainTime() time.Duration       { return 0 }
+func (idleJob) OldestCall() (hooks.Call, bool) { return hooks.Call{}, false }
 
 func (idleJob) Serve(ctx context.Context, _ hooks.Control) error {
 	<-ctx.Done()

@@ -33,9 +33,12 @@ func (l *life) await(left func() time.Duration, holding bool, cause error) bool 
 	for {
 		var check checkResult
 		look := min(left(), lookEvery)
-		if holding {
+		switch {
+		case holding:
 			look = min(look, l.untilLook())
-		} else if !first {
+		case l.isIdleJob():
+			look = lookEvery
+		case !first:
 			look = min(look, l.untilAbandon(shutdownLeft()))
 		}
 		select {
@@ -49,6 +52,7 @@ func (l *life) await(left func() time.Duration, holding bool, cause error) bool 
 			return true
 		case holding && l.leaseEnded():
 			return false
+		case !holding && l.isIdleJob():
 		case !holding && !first && l.untilAbandon(shutdownLeft()) == 0:
 			return false
 		case check.err != nil: // overrun has resumed the checks
@@ -64,6 +68,16 @@ func (l *life) await(left func() time.Duration, holding bool, cause error) bool 
 			l.hangIfTreeIsStuck()
 		}
 	}
+}
+
+// isIdleJob reports whether the child is a job without a run. Only our own code then keeps it from returning, as when
+// the process is short of CPU time.
+func (l *life) isIdleJob() bool {
+	if l.kind.job == nil {
+		return false
+	}
+	_, isWorking := l.kind.job.OldestCall()
+	return !isWorking
 }
 
 // overrun reports a child that is still running when its time to stop is up. holding says
@@ -106,7 +120,14 @@ func (l *life) untilAbandon(shutdownLeft time.Duration) time.Duration {
 	if l.kind.isCommand || isCrontab || l.kind.isElector || l.options.exitOnOverrun {
 		return hooks.LongestDuration
 	}
-	return max(shutdownLeft, l.held.untilNextStart())
+	if l.kind.job == nil {
+		return shutdownLeft
+	}
+	call, _ := l.kind.job.OldestCall()
+	if call.ToldAt.IsZero() { // its time to stop has not begun
+		return hooks.LongestDuration
+	}
+	return max(l.shutdown()-time.Since(call.ToldAt), l.held.untilNextStart())
 }
 
 // abandoning makes Serve return [ErrOverrun] although the child is still running.
@@ -115,8 +136,25 @@ func (l *life) abandoning() step {
 	localLeases.markOverrun(l.processID(), 1)
 	hooks.NodeOf(l.cluster).MustExit.Store(true)
 	l.show(Stopping, l.held)
-	l.logger().Error("child has overrun its lease; the program must exit", "token", l.held.lease.Token())
-	return l.end(overrunError{l.spec.ID})
+	err := overrunError{l.spec.ID, l.explainOverrun()}
+	l.logger().Error("child has overrun its lease; the program must exit", "token", l.held.lease.Token(), "error", err.detail)
+	return l.end(err)
+}
+
+// explainOverrun says what is still running, and which setting allows it more time.
+func (l *life) explainOverrun() string {
+	what, setting := "its function", "WithShutdown or ChildSpec.Shutdown"
+	if l.kind.job != nil {
+		call, _ := l.kind.job.OldestCall()
+		what, setting = "its run for "+call.Tick.Format(time.RFC3339), "Job.Shutdown"
+	} else if path, found := l.tree.stopping.anyRunning(); found {
+		what = "its supervised child " + path
+		if l.spec.Shutdown == 0 { // the tree has the time of its slowest child
+			setting = "Child.Shutdown"
+		}
+	}
+	return fmt.Sprintf("%s has not returned within %v; make it return when its context ends, or allow more time with %s",
+		what, l.shutdownAfterLoss(), setting)
 }
 
 // awaitAbandoned completes the stop of an abandoned child, in case the program does not exit. Until then,
@@ -129,9 +167,9 @@ func (l *life) awaitAbandoned() {
 	localLeases.markOverrun(l.processID(), -1)
 }
 
-type overrunError struct{ id string }
+type overrunError struct{ id, detail string }
 
-func (e overrunError) Error() string { return fmt.Sprintf("%v: %q has not stopped", ErrOverrun, e.id) }
+func (e overrunError) Error() string { return fmt.Sprintf("%v: %q: %s", ErrOverrun, e.id, e.detail) }
 func (overrunError) Unwrap() error   { return ErrOverrun }
 
 // Is matches suture.ErrTerminateSupervisorTree, because suture restarts a service after any other error, and the

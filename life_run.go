@@ -46,6 +46,7 @@ func (l *life) starting() step {
 type treeLink struct {
 	reports  chan treeReport
 	overruns *overruns
+	stopping *stoppingChildren
 	hurry    context.CancelCauseFunc // ends scope.urgent
 
 	escalatedInRow int // the consecutive failures of the child that has escalated last, for the restart policy
@@ -60,12 +61,13 @@ func (l *life) startChild() {
 		logger:      l.logger,
 		plainLog:    l.log,
 		overruns:    &overruns{},
+		stopping:    &stoppingChildren{},
 		report:      func(treeReport) {},
 		isWithin:    l.above.isWithin,
 		draining:    context.Background(),
 		abort:       l.above.abort,
 	}
-	l.tree = treeLink{overruns: below.overruns}
+	l.tree = treeLink{overruns: below.overruns, stopping: below.stopping}
 	l.held.update((*failureSeries).noteStart)
 	below.urgent, l.tree.hurry = context.WithCancelCause(l.above.urgent)
 	run := below.newRun(l.leaseContext())
@@ -98,11 +100,23 @@ func (l *life) service() Service {
 		Lease:            h.lease,
 		CheckEligibility: l.checkEligibilityForRun,
 		SetNextStart:     func(t time.Time) { h.nextStart.Store(&t) },
-		ReportRun:        func(end hooks.RunEnd) { l.reportRunEnd(h, end) },
-		InheritFailures:  func(runs hooks.FailedRuns) { h.update(func(s *failureSeries) { s.inherit(runs) }) },
+		Shutdown:         l.shutdown(),
+		SetHung: func(err error) {
+			l.showHung(err != nil)
+			h.setStuck(l.node, err)
+		},
+		ReportRun:       func(end hooks.RunEnd) { l.reportRunEnd(h, end) },
+		InheritFailures: func(runs hooks.FailedRuns) { h.update(func(s *failureSeries) { s.inherit(runs) }) },
 	}
 	if e := l.options.eligibility; e != nil {
 		control.EligibilityInterval = e.Interval
+	}
+	if l.options.exitOnOverrun {
+		control.Exit = func() {
+			l.logger().Error("run does not return; ending the process")
+			l.flush(exitGrace)
+			l.exit(1)
+		}
 	}
 	return ServiceFunc(func(ctx context.Context) error { return job.Serve(ctx, control) })
 }

@@ -16,6 +16,7 @@ type options struct {
 	observer        func(Event)  // nil: none
 	releaseWhenDone bool
 	exitOnOverrun   bool
+	shutdown        time.Duration     // zero: ChildSpec.Shutdown
 	maxBackoff      *time.Duration    // nil: the default; zero: no back-off
 	maxWait         *time.Duration    // nil: no limit
 	health          *HealthCheck      // nil: none
@@ -24,9 +25,9 @@ type options struct {
 }
 
 func (o *options) validate() error {
-	var err error
+	err := notNegative("the argument of WithShutdown", o.shutdown)
 	if o.maxBackoff != nil {
-		err = notNegative("the argument of WithBackoff", *o.maxBackoff)
+		err = cmp.Or(err, notNegative("the argument of WithBackoff", *o.maxBackoff))
 	}
 	if o.maxWait != nil {
 		err = cmp.Or(err, notNegative("the argument of WithMaxWait", *o.maxWait))
@@ -79,6 +80,16 @@ func WithReleaseWhenDone() Option {
 	return func(o *options) { o.releaseWhenDone = true }
 }
 
+// WithShutdown sets how long the child may take to stop, in place of [ChildSpec.Shutdown]. It is for
+// [Serve] and [Run], whose function otherwise has [DefaultShutdown]. A function that takes longer after a
+// lost lease, as in an outage of the server, ends them with [ErrOverrun].
+//
+// A longer time does not hold up the next node after a lost lease, so the function may run beside its
+// successor for most of that time.
+func WithShutdown(d time.Duration) Option {
+	return func(o *options) { o.shutdown = d }
+}
+
 // WithExitOnOverrun ends the process, with exit code 1, when the lease is lost
 // and the child is still running shortly before another node may start: 200 ms
 // before [Lease.Expires], of which the observer and the logger get one half at most.
@@ -91,7 +102,8 @@ func WithReleaseWhenDone() Option {
 //
 // The process also ends if the child is unhealthy (see [WithHealthCheck]) and has not returned
 // within ChildSpec.Shutdown. That includes a [Supervisor] with a child that overruns its
-// [Child.Shutdown] in a restart, an escalation or a move. Otherwise a child may take as long as it
+// [Child.Shutdown] in a restart, an escalation or a move, and a run of a job that has not returned
+// within that time after its time-out or an operator's stop. Otherwise a child may take as long as it
 // likes to stop while the lease is kept: a mere shutdown never exits.
 func WithExitOnOverrun() Option {
 	return func(o *options) { o.exitOnOverrun = true }

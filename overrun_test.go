@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"highlander"
+	"highlander/cron"
 	"highlander/highlandertest"
 	"highlander/store"
 	"highlander/store/storetest"
@@ -149,6 +151,74 @@ func TestCloseAfterAnOverrunDoesNotDelayTheExit(t *testing.T) {
 		_ = node.Close() // it reports that the server has not answered
 		if took := time.Since(begin); took > time.Second/2 {
 			t.Errorf("Close takes %v", took)
+		}
+	})
+}
+
+func TestNodeThatHasOverrunIsNotRecordedAsStopped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := storetest.NewServer()
+		node := storeNode(t, server.Open())
+		result := inBackground(t, highlander.Wrap(node, highlander.ChildSpec{ID: t.Name(), Service: newDeafChild(t)}, quietly))
+		time.Sleep(time.Minute)
+		resume := server.Hang()
+		mustMatch(t, <-result, highlander.ErrOverrun)
+		time.AfterFunc(time.Millisecond, resume)
+		_ = node.Close() // the server may not answer in time
+
+		report, err := storeNode(t, server.Open()).Inspect(t.Context())
+		if err != nil || len(report.IDs) != 1 || report.IDs[0].History[0].Reason == highlander.ReasonStopped {
+			t.Errorf("the report has %+v and the error %v", report.IDs, err)
+		}
+	})
+}
+
+func TestOverrunSaysWhatRunsAndWhichSettingAllowsMoreTime(t *testing.T) {
+	const advice = "; make it return when its context ends, or allow more time with "
+	for want, serve := range map[string]func(context.Context, highlander.Cluster, highlander.Service) error{
+		"its function has not returned within 30s" + advice + "WithShutdown or ChildSpec.Shutdown": func(ctx context.Context, c highlander.Cluster, deaf highlander.Service) error {
+			return highlander.Run(ctx, c, "id", deaf.Serve, highlander.WithShutdown(30*time.Second), quietly)
+		},
+		"its supervised child id/inner/http has not returned within 30s" + advice + "Child.Shutdown": func(ctx context.Context, c highlander.Cluster, deaf highlander.Service) error {
+			inner := highlander.Supervise(highlander.OneForOne, highlander.Child{Name: "http", Service: deaf, Shutdown: 30 * time.Second})
+			tree := highlander.Supervise(highlander.OneForOne, highlander.Child{Name: "inner", Service: inner}, highlander.ServiceFunc(untilStopped))
+			return highlander.Wrap(c, highlander.ChildSpec{ID: "id", Service: tree}, quietly).Serve(ctx)
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c, deaf := highlandertest.New(), newDeafChild(t)
+			result := inBackground(t, highlander.ServiceFunc(func(ctx context.Context) error { return serve(ctx, c.Node("a"), deaf) }))
+			c.Expire("id")
+			begin := time.Now()
+			if err := <-result; !strings.HasSuffix(err.Error(), want) || time.Since(begin) != 30*time.Second {
+				t.Errorf("after %v:\n got %v\nwant %s", time.Since(begin), err, want)
+			}
+		})
+	}
+}
+
+// The result is saved first, so that the next holder does not take the exit for a crash, and rerun the tick.
+func TestRunThatHangsEndsTheProcessOnRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, begin := highlandertest.New(), time.Now()
+		var heard []cron.Outcome
+		job := cron.Wrap(c.Node("a"), cron.Job{
+			ID: "job", Schedule: "@hourly", Timeout: time.Minute, Rerun: true, Run: newDeafChild(t).Serve, Logger: slog.New(slog.DiscardHandler),
+			OnResult: func(r cron.Result) {
+				time.Sleep(time.Second)
+				heard = append(heard, r.Outcome)
+			},
+		}, highlander.WithExitOnOverrun())
+		exited := make(chan int, 1)
+		job.Singleton().SetExit(func(code int) { exited <- code })
+		inBackground(t, job)
+
+		if code, want := <-exited, 61*time.Minute+6*time.Second; code != 1 || time.Since(begin) != want {
+			t.Errorf("the process exits with %d after %v, want 1 after %v", code, time.Since(begin), want)
+		}
+		status, err := cron.NewClient(c.Node("operator")).Status(t.Context(), "job")
+		if err != nil || status.Running != nil || status.Counts.TimedOut != 1 || len(heard) != 1 || heard[0] != cron.TimedOut {
+			t.Errorf("OnResult has heard %v; the status is %+v, with the error %v", heard, status, err)
 		}
 	})
 }

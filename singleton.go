@@ -72,11 +72,12 @@ func Wrap(c Cluster, spec ChildSpec, opts ...Option) *Singleton {
 		s.events = async.NewQueue(s.eventsDropped)
 		s.queue = s.events.Call
 	}
+	spec.Shutdown = cmp.Or(s.options.shutdown, spec.Shutdown)
 	s.spec, s.invalid = spec.withDefaults(s.kind)
 	if s.invalid == nil && c == nil {
 		s.invalid = fmt.Errorf("highlander: child %q: the Cluster is nil; a singleton needs one", spec.ID)
 	}
-	if err := s.options.validate(); s.invalid == nil && err != nil {
+	if err := s.options.validate(); err != nil {
 		s.invalid = fmt.Errorf("highlander: child %q: %w", spec.ID, err)
 	}
 	if h := s.options.health; h != nil {
@@ -182,7 +183,7 @@ func (s *Singleton) ID() string { return s.spec.ID }
 // begin claims the singleton for one call of Serve.
 func (s *Singleton) begin() error {
 	if localLeases.hasOverrun(s.processID()) {
-		return overrunError{s.spec.ID}
+		return overrunError{s.spec.ID, "it is still running from an earlier call of Serve"}
 	}
 	node := s.cluster.Node()
 	s.mu.Lock()
@@ -243,8 +244,9 @@ func (s *Singleton) Move(ctx context.Context) error {
 // When ctx ends, Serve waits for fn, releases the lease and returns nil. It returns an error if an
 // argument is not valid, if the cluster is closed, if an option such as [WithMaxWait] makes it
 // give up, or if fn does not stop after a lost lease ([ErrOverrun]). End the program on that error.
+// fn has five seconds to stop, unless [WithShutdown] allows more.
 //
-// For metrics, probes or the settings of [ChildSpec], use [Wrap] instead, together with
+// For metrics, probes or the other settings of [ChildSpec], use [Wrap] instead, together with
 // [Supervise] or WithBackoff.
 func Serve(ctx context.Context, c Cluster, id string, fn func(context.Context) error, opts ...Option) error {
 	spec := ChildSpec{ID: id}
@@ -269,7 +271,7 @@ func Serve(ctx context.Context, c Cluster, id string, fn func(context.Context) e
 // whatever fn returned. If ctx ends before fn does, fn is told to stop, and Run returns an
 // error that matches [ErrShutdown] and ctx.Err(). No failure of fn matches
 // ErrShutdown. An fn that panicked has failed: errors.As finds a *PanicError. If the error
-// matches [ErrOverrun], fn is still running without its lease, and the program must exit.
+// matches [ErrOverrun], fn is still running without its lease, and the program must exit: see [WithShutdown].
 //
 // Run is not a lock for each order, request or other short-lived key: every id stays on the server and
 // in the memory of every node, even after Cluster.Forget.

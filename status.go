@@ -56,7 +56,7 @@ type Status struct {
 	Acquired  int       // how often this node got the lease, since Wrap was called
 	Conflicts int       // how often it lost the lease with ErrConflict, since Wrap was called
 	Expires   time.Time // Lease.Expires of the lease this node has, or has lost while the child stops
-	Hung      bool      // the child is unhealthy, and has not returned within ChildSpec.Shutdown
+	Hung      bool      // an unhealthy child, or a job's run that was stopped, has not returned within its Shutdown
 }
 
 // Running reports whether this node is the leader: the child is running here, has not been told to

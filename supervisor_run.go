@@ -64,7 +64,7 @@ func newSupervision(ctx context.Context, sup *Supervisor, above scope) *supervis
 	}
 
 	if s.isTop {
-		s.scope.overruns = &overruns{}
+		s.scope.overruns, s.scope.stopping = &overruns{}, &stoppingChildren{}
 		s.scope.top, s.scope.topStops = sup, make(chan struct{})
 	}
 
@@ -401,6 +401,7 @@ func (s *supervision) collect(c *slot) error {
 	run, err := c.run, c.run.err
 	isRemoved := c.isRemoved()
 	isDrained := c.singleton != nil && errors.Is(err, ErrShutdown)
+	s.scope.stopping.remove(run)
 	c.run = nil
 	c.drain(nil)
 	c.lasted = c.policy.noteRun(run.healthyFor(), run.endedCleanly())

@@ -24,6 +24,7 @@ type scope struct {
 	plainLog    *slog.Logger        // that logger without the id of the singleton above
 	report      func(treeReport)    // to the singleton above
 	overruns    *overruns
+	stopping    *stoppingChildren
 	singleton   *Singleton // of the child that has this scope, if a supervisor serves it
 
 	// top is the supervisor at the top of the program, and topStops is closed when that begins to stop.
@@ -200,4 +201,21 @@ func (o *overruns) stuck() error {
 		}
 	}
 	return nil
+}
+
+// stoppingChildren has the paths of the supervised children that were told to stop, and are not collected yet.
+// Supervisors share it like [overruns], so that [ErrOverrun] can name a child.
+type stoppingChildren struct{ paths sync.Map }
+
+func (s *stoppingChildren) add(run *childRun, path string) { s.paths.Store(run, path) }
+func (s *stoppingChildren) remove(run *childRun)           { s.paths.Delete(run) }
+
+// anyRunning returns the path of a child that has not returned. It prefers a child to the supervisor above it.
+func (s *stoppingChildren) anyRunning() (path string, found bool) {
+	for run, p := range s.paths.Range {
+		if !run.(*childRun).hasReturned() {
+			path = max(path, p.(string))
+		}
+	}
+	return path, path != ""
 }

@@ -54,6 +54,7 @@ func (s *supervision) tell(c *slot) {
 	}
 	if !c.run.hasReturned() && c.run.stop(cause) {
 		c.toldAt = time.Now()
+		s.scope.stopping.add(c.run, c.path)
 	}
 }
 

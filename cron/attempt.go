@@ -44,6 +44,9 @@ type attempt struct {
 	stop context.CancelCauseFunc
 	slot cronline.Slot
 
+	isStoppedByOperator bool
+	hangOutcome         Outcome // what Job.OnResult has received because the attempt hangs; otherwise empty
+
 	finished chan struct{} // closed when Job.Run has returned, or only supervises daemons
 	returned chan struct{} // closed when Job.Run has returned
 
@@ -59,7 +62,7 @@ type attempt struct {
 
 // startAttempt calls Job.Run in a new goroutine. That goroutine calls wake after each result that
 // it sends to attempt.ends.
-func (p *plan) startAttempt(ctx context.Context, run entry, slot cronline.Slot, wake func()) *attempt {
+func (p *plan) startAttempt(ctx context.Context, run entry, slot cronline.Slot, calls *openCalls, wake func()) *attempt {
 	ctx, stop := context.WithCancelCause(ctx)
 	a := &attempt{
 		run:       run,
@@ -79,7 +82,7 @@ func (p *plan) startAttempt(ctx context.Context, run entry, slot cronline.Slot, 
 			OnStarted: slot.Started,
 			OnOutput:  func(read func() string) { a.readOutput.Store(&read) },
 		}
-		p.runOnce(ctx, call, func(end attemptEnd) {
+		p.runOnce(ctx, calls.track(a, p.Run, wake), call, func(end attemptEnd) {
 			a.ends <- end
 			if end.background == "" {
 				close(a.finished)
@@ -90,10 +93,10 @@ func (p *plan) startAttempt(ctx context.Context, run entry, slot cronline.Slot, 
 	return a
 }
 
-// runOnce calls Job.Run with the job's time-out, and passes the result to the callback report, even
+// runOnce calls run with the job's time-out, and passes the result to the callback report, even
 // after a panic. It calls report twice if the command leaves background processes: when the command
 // ends, and when those processes end.
-func (p *plan) runOnce(ctx context.Context, call cronline.Attempt, report func(attemptEnd)) {
+func (p *plan) runOnce(ctx context.Context, run func(context.Context) error, call cronline.Attempt, report func(attemptEnd)) {
 	withoutTimeout := ctx
 	if p.Timeout > 0 {
 		var cancel context.CancelFunc
@@ -134,7 +137,7 @@ func (p *plan) runOnce(ctx context.Context, call cronline.Attempt, report func(a
 		return withoutTimeout
 	}
 	call.OnBackground = func(err error) { end(err, BackgroundRunning) }
-	err = hooks.CallChild(func() error { return p.Run(cronline.WithAttempt(ctx, call)) })
+	err = hooks.CallChild(func() error { return run(cronline.WithAttempt(ctx, call)) })
 }
 
 // outcomeOf returns the outcome of an attempt whose Job.Run returned err. stopped is the cause with
@@ -173,7 +176,7 @@ func (h *holder) startAttempt(ctx context.Context) error {
 	h.attempted = true
 	h.markStarted(wallClock())
 	h.log.Info("run started", "tick", h.format(h.Run.Tick.time()), "attempt", h.Run.Attempts, "token", h.lease.Token())
-	h.attempts = append(h.attempts, h.plan.startAttempt(h.runCtx, *h.Run, h.queueClient.transferSlot(), func() {
+	h.attempts = append(h.attempts, h.plan.startAttempt(h.runCtx, *h.Run, h.queueClient.transferSlot(), h.calls, func() {
 		select {
 		case h.attemptEnded <- struct{}{}:
 		default:
@@ -227,7 +230,7 @@ func (h *holder) collect(a *attempt) bool {
 			return true
 		}
 
-		h.endOwnAttempt(wallClock(), a.run, end)
+		h.recordEnd(a, end)
 		// Free the attempt's slot in the crontab's queue as soon as the command has ended, because
 		// its background processes may never end.
 		h.queueClient.returnSlot(a.slot)
@@ -240,6 +243,15 @@ func (h *holder) collect(a *attempt) bool {
 		a.inBackground, a.run.Outcome = true, end.outcome
 	}
 	return false
+}
+
+// recordEnd records the result of an attempt. Job.OnResult does not receive the same outcome twice.
+func (h *holder) recordEnd(a *attempt, end attemptEnd) {
+	known := len(h.recorded)
+	h.endOwnAttempt(wallClock(), a.run, end)
+	if end.outcome == a.hangOutcome {
+		h.recorded = h.recorded[:known]
+	}
 }
 
 // explainLoss adds the state of the server to the recorded cause if that has cost the attempt its lease.
@@ -255,7 +267,7 @@ func (h *holder) explainLoss(end attemptEnd) attemptEnd {
 func (h *holder) explainDrain(end attemptEnd) attemptEnd {
 	if cause := context.Cause(h.runCtx); h.drained.Load() && cause != nil && end.cause == cause.Error() {
 		setting := "--drain"
-		if _, isOfProgram := h.line.(standalone); isOfProgram { // the command serves even a single job as a crontab
+		if h.runsFunctions() {
 			setting = "Job.Drain"
 		}
 		end.cause += fmt.Sprintf("; the run outlasted %s of %v", setting, h.plan.Drain)

@@ -41,18 +41,27 @@ type holder struct {
 	line    cronline.Line[Job]
 	planFor func(cronline.Spec[Job]) *plan
 	latest  *atomic.Pointer[plan] // the last result of planFor; atomic because drain reads it concurrently
+	calls   *openCalls
 
 	runCtx        context.Context // canceled when the runs have to stop
 	drained       atomic.Bool     // Job.Drain has run out; atomic because drain sets it concurrently
 	attempts      []*attempt      // the calls of Job.Run that have not finished
 	daemons       daemons
-	attemptEnded  chan struct{}  // signaled whenever an attempt has sent a result
+	attemptEnded  chan struct{}  // signaled whenever an attempt has sent a result, or was told to stop
 	attempted     bool           // an attempt has started during this lease
 	checkedAt     time.Time      // when the eligibility check last ran while the job was queued; otherwise zero
 	joined        *cronline.Join // the start time and history from the crontab that followLine applied last
 	savedEnds     endQueue       // saved results of runs that wait to be passed to the singleton
 	resultQueue   *async.Queue   // calls Job.OnResult
 	reportedAhead bool           // reportClock has logged that the job's last tick is in the future
+	hasHang       bool           // reportHangs has told the singleton of a run that hangs
+}
+
+// runsFunctions reports whether the job's runs are calls in a Go program. Those of a crontab are commands, which a
+// guard kills. The command serves even a single job as a crontab.
+func (h *holder) runsFunctions() bool {
+	_, isOfProgram := h.line.(standalone)
+	return isOfProgram
 }
 
 // hold serves the job until ctx ends or the job cannot continue on this node. It returns only when
@@ -223,6 +232,7 @@ func (h *holder) serve(ctx context.Context) error {
 			return nil
 		}
 		h.saveOutput()
+		h.reportHangs(ctx)
 	}
 }
 
@@ -300,6 +310,7 @@ func (h *holder) answer(r request) {
 	if applied := h.handleRequest(wallClock(), r); applied && r.action == actionStop {
 		for _, a := range h.attempts {
 			a.stop(cronline.ErrStopped)
+			a.isStoppedByOperator = true
 		}
 		h.daemons.stop()
 	}
@@ -342,10 +353,10 @@ func (h *holder) leaveAttemptToNextHolder(ctx context.Context) error {
 }
 
 // wait sleeps until the next step may have work: a tick or retry is due, an attempt or a pause has
-// ended, the crontab or its queue has changed, ctx has ended, or a message for the job has arrived.
+// ended, a run hangs, the crontab or its queue has changed, ctx has ended, or a message for the job has arrived.
 // It returns that message, or "".
 func (h *holder) wait(ctx context.Context) (message string) {
-	now, sleep := wallClock(), clockCheckInterval
+	now, sleep := wallClock(), h.untilNextHang()
 	if at := h.wakeAt(now); !at.IsZero() && h.mayAdvance() {
 		sleep = min(sleep, at.Sub(now))
 	}
@@ -425,7 +436,7 @@ func (h *holder) save(ctx context.Context) error {
 		return fmt.Errorf("save the job's state: %w", err)
 	}
 	h.queueClient.noteSave(time.Since(begin))
-	if _, isOfProgram := h.line.(standalone); isOfProgram { // the runs of a crontab are commands, which a guard kills
+	if h.runsFunctions() {
 		h.control.SetNextStart(h.nextStartElsewhere(wallClock()))
 	}
 	h.markSaved()

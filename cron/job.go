@@ -90,6 +90,10 @@ type Job struct {
 	// Shutdown is how long Run may take to return after its context was canceled;
 	// highlander.DefaultShutdown if zero. See highlander.ChildSpec.Shutdown.
 	//
+	// A run that takes longer after its Timeout or [Client.Stop] hangs. The log, the status, OnResult and
+	// the liveness probe then report it, and highlander.WithExitOnOverrun ends the process. Until the run
+	// returns, the job keeps its lease, and treats the run as still going.
+	//
 	// A run that takes longer after a lost lease is waited for until another node may start the job.
 	// That is at its next tick, at once with Rerun or "@reboot", and otherwise never with Overlap. Serve
 	// then returns highlander.ErrOverrun, and the program must exit.
@@ -117,7 +121,8 @@ type Job struct {
 	//
 	// A result is not repeated, so there is no call if the holder dies or loses its server just as
 	// it saves the result. An interrupted run can get a second result, if its node later reports how
-	// the run really ended.
+	// the run really ended. A run that hangs (see Shutdown) is reported at once, and gets a second result
+	// only if it is retried.
 	OnResult func(Result)
 
 	// Logger receives the log records about ticks and runs; slog.Default if nil. It also receives

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -38,8 +39,11 @@ func TestRunOverrunsWhenAnotherNodeMayStartTheJob(t *testing.T) {
 				}
 				overranAt := make(chan time.Duration, 1)
 				w.start("a", func(ctx context.Context, node highlander.Cluster) {
-					if errors.Is(Wrap(node, job).Serve(ctx), highlander.ErrOverrun) {
+					if err := Wrap(node, job).Serve(ctx); errors.Is(err, highlander.ErrOverrun) {
 						overranAt <- time.Since(w.begin)
+						if text := err.Error(); !strings.Contains(text, "its run for 2000-01-01T0") || !strings.HasSuffix(text, "Job.Shutdown") {
+							w.t.Errorf("the error names no run or setting: %s", text)
+						}
 					}
 				})
 				w.until("1h5m")
@@ -60,6 +64,29 @@ func TestRunOverrunsWhenAnotherNodeMayStartTheJob(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The save of a result ignores its context, as it does while the process is short of CPU time.
+func TestJobWithoutARunNeverOverruns(t *testing.T) {
+	inWorld(t, func(w *world) {
+		job := Job{ID: "job", Schedule: "@hourly", Rerun: true, Run: taking(time.Minute), Logger: slog.New(slog.DiscardHandler)}
+		w.start("a", func(ctx context.Context, node highlander.Cluster) {
+			stalling := hookedSaves{node, func(save func() error) error {
+				if time.Since(w.begin) == 61*time.Minute {
+					time.Sleep(10 * time.Minute)
+				}
+				return save()
+			}}
+			// With that option, an overrun would end the test's process.
+			if err := Wrap(stalling, job, highlander.WithExitOnOverrun()).Serve(ctx); errors.Is(err, highlander.ErrOverrun) {
+				w.t.Error(err)
+			}
+		})
+		w.until("1h5m")
+		w.Expire("job")
+		w.until("2h5m")
+		w.expect("", "01:00 succeeded, 02:00 succeeded")
+	})
 }
 
 // The liveness probe fails for an expired lease in the status, and would restart the service.

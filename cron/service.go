@@ -19,6 +19,7 @@ type service struct {
 	reportSender *reportSender
 	resultQueue  *async.Queue
 	latest       atomic.Pointer[plan] // the job's current settings; a reload of its crontab replaces them
+	calls        openCalls
 
 	// Only the goroutine of the current holder uses these fields.
 	latestJob   *Job            // the crontab's Job from which s.latest was built; nil without a crontab
@@ -66,6 +67,7 @@ func (s *service) newHolder(ctx context.Context, control hooks.Control) *holder 
 		line:         line,
 		planFor:      s.planFor,
 		latest:       &s.latest,
+		calls:        &s.calls,
 		resultQueue:  s.resultQueue,
 		attemptEnded: make(chan struct{}, 1),
 	}
@@ -90,3 +92,11 @@ func (s *service) planFor(spec cronline.Spec[Job]) *plan {
 
 // DrainTime implements [hooks.Job].
 func (s *service) DrainTime() time.Duration { return s.latest.Load().Drain + lastSaveTimeout }
+
+// OldestCall implements [hooks.Job].
+func (s *service) OldestCall() (_ hooks.Call, found bool) {
+	if calls := s.calls.snapshot(); len(calls) > 0 {
+		return calls[0].Call, true
+	}
+	return hooks.Call{}, false
+}

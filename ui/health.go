@@ -11,8 +11,8 @@ import (
 // Health returns a handler that answers for a singleton of this process, with 200 or 503
 // and a line that says why:
 //
-//	/healthz  503 if it runs the child though its lease has run out, or the child is
-//	          unhealthy and has not stopped in time: only restarting the process helps
+//	/healthz  503 if it runs the child though its lease has run out, or an unhealthy child
+//	          or a job's run has not stopped in time: only restarting the process helps
 //	/readyz   503 until this node has shown that it may renew its record, and whenever
 //	          the cluster cannot tell the node who has the lease
 //	/holder   200 only where the child runs, for load balancers

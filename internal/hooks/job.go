@@ -15,6 +15,16 @@ type Job interface {
 	// DrainTime returns how much longer than ChildSpec.Shutdown a planned stop may take. It may be
 	// called concurrently with Serve.
 	DrainTime() time.Duration
+
+	// OldestCall returns the oldest call of a program's function that has not returned, if there is one. It may be
+	// called concurrently with Serve.
+	OldestCall() (_ Call, found bool)
+}
+
+// Call is a call of the function of a [Job].
+type Call struct {
+	Tick   time.Time
+	ToldAt time.Time // when its context ended; zero until then
 }
 
 // JobService is a [Job] as a ChildSpec.Service. The singleton unwraps it, and calls Job.Serve.
@@ -48,10 +58,19 @@ type Control struct {
 	// EligibilityInterval is the time between two checks of an ineligible node. It is zero if there is no check.
 	EligibilityInterval time.Duration
 
-	// SetNextStart says when another holder would start a run, given the saved state. From then on, a run that
+	// SetNextStart says when another holder would start a run, given the saved state. From then on, a [Call] that
 	// has outlasted its lease ends the singleton with highlander.ErrOverrun. If a job never calls
 	// SetNextStart, the singleton waits for its runs.
 	SetNextStart func(time.Time)
+
+	// Shutdown is how long a [Call] may take to return.
+	Shutdown time.Duration
+
+	// SetHung shows in the status and the probes that a run does not return. nil says that none hangs.
+	SetHung func(error)
+
+	// Exit ends the process because a run hangs. It is nil without highlander.WithExitOnOverrun.
+	Exit func()
 
 	// ReportRun shows the result of a run in the status of the id. Call it once the result is saved.
 	ReportRun func(RunEnd)

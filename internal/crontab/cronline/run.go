@@ -2,6 +2,7 @@ package cronline
 
 import (
 	"context"
+	"strings"
 	"time"
 )
 
@@ -19,7 +20,7 @@ func (stoppedError) Is(target error) bool { return target == context.Canceled }
 // MeansStopped reports whether the error text of a run says that an operator has stopped the run.
 // The text has to be compared, because neither a job's saved state nor the messages between its
 // holders have a field for this.
-func MeansStopped(storedError string) bool { return storedError == ErrStopped.Error() }
+func MeansStopped(storedError string) bool { return strings.HasPrefix(storedError, ErrStopped.Error()) }
 
 // Attempt is the value that the context of each call of cron.Job.Run carries. Its functions let the
 // call notify the job's holder.

@@ -48,6 +48,9 @@ type nameService struct{ set *Set }
 // DrainTime implements [hooks.Job].
 func (nameService) DrainTime() time.Duration { return nameDrainTime }
 
+// OldestCall implements [hooks.Job].
+func (nameService) OldestCall() (_ hooks.Call, found bool) { return hooks.Call{}, false }
+
 // Serve serves all jobs of the crontab for as long as this node has the crontab's name lease.
 func (n nameService) Serve(ctx context.Context, control hooks.Control) error {
 	lease, _ := highlander.FromContext(ctx)
