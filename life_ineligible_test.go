@@ -152,7 +152,7 @@ func TestMoveToAnIneligibleNodeIsRefusedUntilItsCheckPasses(t *testing.T) {
 		f.start("b", new(volume))
 		f.start("c", v)
 		before := f.inspect()
-		members := slices.DeleteFunc(before.Members, func(m highlander.Member) bool { return m.Hint == "" })
+		members := slices.DeleteFunc(before.Members, func(m highlander.Member) bool { return len(hooks.FailedChecksIn(m.Hint)) == 0 })
 		target, operator := members[0].Node, open("operator")
 
 		err := operator.Move(t.Context(), "x", target)

@@ -106,6 +106,8 @@ func (l *life) acquire(onMove func()) (Lease, error) {
 	if l.finished != nil { // it would stop a running child only to run none
 		opts.Placement.PreemptAfter, opts.Placement.Spread = 0, false
 	}
+	l.beginWait()
+	defer l.endWait()
 	lease, err := l.cluster.Acquire(ctx, l.spec.ID, opts)
 	if err != nil && ctx.Err() != nil {
 		return nil, context.Cause(ctx)

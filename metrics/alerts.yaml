@@ -77,6 +77,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has been unable to run {{ $labels.id }} for 15 minutes"
 
+      - alert: HighlanderTwoPrograms
+        expr: max by (id) (highlander_problem{kind="two programs"}) == 1
+        for: 10m
+        annotations:
+          summary: "two programs use the id {{ $labels.id }}, and only one of them runs"
+
       - alert: HighlanderNoSpareHost
         expr: max(highlander_problem{kind="no spare host"}) == 1
         for: 10m # longer than a reboot

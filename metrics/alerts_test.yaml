@@ -197,6 +197,17 @@ tests:
           - exp_labels: {id: a, instance: "y"}
             exp_annotations: {summary: "y has been unable to run a for 15 minutes"}
 
+  - name: two programs use one id
+    interval: 1m
+    input_series:
+      - {series: 'highlander_problem{id="mailer", kind="two programs", severity="warning"}', values: "1x20"}
+    alert_rule_test:
+      - eval_time: 11m
+        alertname: HighlanderTwoPrograms
+        exp_alerts:
+          - exp_labels: {id: mailer}
+            exp_annotations: {summary: "two programs use the id mailer, and only one of them runs"}
+
   - name: a host reboots, and later stays away
     interval: 1m
     input_series:

@@ -57,6 +57,8 @@ func (h Hint) AppendTo(text string) string {
 		addIf(c.InCron != "", "in_cron", safeerr.Line(c.InCron, maxPathLen))
 	}
 	addIf(h.NotifyFails, "notify_fails", true)
+	addIf(h.Program != "", "program", h.Program)
+	addIf(len(h.Contested) > 0, "contested", strings.Join(h.Contested, " "))
 	for _, group := range groupByError(h.FailedChecks) {
 		add("ineligible", group)
 	}
@@ -117,6 +119,10 @@ func ParseHint(text string) (h Hint) {
 		}
 	}
 	h.NotifyFails = values.Has("notify_fails")
+	h.Program = values.Get("program")
+	if values.Has("contested") {
+		h.Contested = strings.Fields(values.Get("contested"))
+	}
 	h.FailedChecks = failedChecksOf(values)
 	if first, last, found := strings.Cut(values.Get("server_returned"), "-"); found {
 		h.ServerReturns = ServerReturns{time.UnixMilli(parseNumber(first)), time.UnixMilli(parseNumber(last))}

@@ -37,7 +37,7 @@ var releasedHints = map[string]Hint{
 }
 
 func TestHintKeepsTheFieldsThatTheLastReleaseLacks(t *testing.T) {
-	hint := Hint{FolderHangs: true, UpSince: time.UnixMilli(1800000000123), Crontab: &CrontabCopy{Jobs: 1, Unread: "a&b.conf", InCron: `"crontab -e"`}}
+	hint := Hint{Program: "example.com/shop", Contested: []string{shopSum, IDSum("mail")}, FolderHangs: true, UpSince: time.UnixMilli(1800000000123), Crontab: &CrontabCopy{Jobs: 1, Unread: "a&b.conf", InCron: `"crontab -e"`}}
 	if got := ParseHint(hint.String()); !reflect.DeepEqual(got, hint) {
 		t.Errorf("%q is read as %#v", hint, got)
 	}

@@ -89,6 +89,7 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 		}
 		p = mostUrgent(p,
 			work.problemOf(id.ID, now),
+			rivalProblem(*id, members, now),
 			a.copies.problemOf(*id),
 			revisions.problemOf(*id, now),
 		)

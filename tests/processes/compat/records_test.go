@@ -132,6 +132,7 @@ func TestNamesOfProblemsStay(t *testing.T) {
 		problems.NotifyFails: "notify fails", problems.StaleCrontab: "stale crontab",
 		problems.InterruptedOften: "keeps being interrupted", problems.Interrupted: "interrupted repeatedly",
 		problems.SharedID: "id is shared", problems.InCron: "cron runs it too", problems.UnreadFile: "unread crontab",
+		problems.TwoPrograms: "two programs",
 	} {
 		if string(got) != want {
 			t.Errorf("the problem %q is now %q", want, got)
