@@ -144,6 +144,7 @@ func (h *holder) load(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("load the job's state: %w", err)
 	}
+	h.catchUpFrom = hooks.NodeOf(h.cluster).CatchUpFrom
 	if len(data) == 0 {
 		h.state = newState(h.plan, wallClock())
 		h.changed = true

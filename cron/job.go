@@ -14,9 +14,9 @@
 // recorded.
 //
 // The URL of an embedded cluster that other hosts can reach must have a quorum. With quorum=0, each
-// side of a netsplit runs the job by itself. Unless the nodes have state folders, the record of the
-// ticks is lost when all nodes stop, and the job then starts with an empty state, and does not catch
-// up on earlier ticks.
+// side of a netsplit runs the job by itself. Its nodes keep the record of the ticks in state folders,
+// by default in the user's home. In containers, name a folder on a volume, or a restart of all nodes
+// loses the record, and with it the job's pause.
 //
 // The package reads the clock only through package time, so a month of ticks takes a moment with
 // testing/synctest and package highlandertest. See docs/go/jobs.md for the manual, and

@@ -57,7 +57,6 @@ func (s *service) newHolder(ctx context.Context, control hooks.Control) *holder 
 			node:               lease.Node,
 			log:                p.Logger.With("id", lease.ID, "node", lease.Node),
 			queueClient:        queueClient{queue: line},
-			catchUpFrom:        hooks.NodeOf(s.cluster).CatchUpFrom,
 			takeOverRunPending: p.kind.RunsAtTakeOver && !lease.Since.Equal(s.attemptedIn),
 			unsaved:            slices.Clone(s.unsaved),
 		},

@@ -19,6 +19,7 @@ import (
 	"highlander/internal/base/async"
 	"highlander/internal/base/nodename"
 	"highlander/internal/connect/smallfile"
+	"highlander/internal/connect/statehome"
 )
 
 const (
@@ -117,7 +118,11 @@ type Config struct {
 
 	// State is the path of a folder in which this node keeps the history and the checkpoints of all
 	// ids, so that they survive a restart of all nodes. The folder is created if it is missing, and
-	// the path may begin with "~/". If State is empty, the node keeps that data only in memory.
+	// the path may begin with "~/".
+	//
+	// If State is empty, a program that has jobs or checkpoints uses an optional folder of its own below
+	// $STATE_DIRECTORY, $XDG_STATE_HOME or ~/.local/state (docs/reference/embedded.md). Other programs,
+	// tests, and nodes on port 0 keep that data only in memory.
 	//
 	// [Join] fails if the folder has a damaged file, belongs to a cluster with another Label, or is
 	// in use by another node. With Ports or StateOptional, the node starts although the folder is in
@@ -141,6 +146,8 @@ type Config struct {
 	// Port is a port that is open already, in place of Bind. Close closes it, and so does a
 	// Join that fails. With Ports, keep Bind, and open the port with [Config.Listen].
 	Port *Port
+
+	folderOwner statehome.Owner // from the context of Join
 
 	local bool // Join is all ports that other nodes may have
 

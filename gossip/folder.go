@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -28,9 +29,9 @@ const hangingWrite = 10 * time.Second
 // stateFolder carries out the writes of the coordinator.Node, in a goroutine of its own, so that a
 // slow disk delays no lease. A nil stateFolder is that of a node without one.
 type stateFolder struct {
-	dir      *statedir.Dir    // nil while a takeover is pending; after start, only the goroutine uses it
-	content  statedir.Content // until start
-	takeover *folderTakeover  // nil unless another process had locked the folder at the start
+	dir      *statedir.Dir                  // nil until the node has locked the folder; after start, only the goroutine uses it
+	content  statedir.Content               // until start
+	takeover atomic.Pointer[folderTakeover] // nil unless the node has found the folder locked by another process
 	optional bool
 	log      *slog.Logger
 	warning  *sharedText // highlander.MemberWarnings.Folder
@@ -47,9 +48,14 @@ type stateFolder struct {
 	delays   reminder
 }
 
-// openStateFolder locks and reads cfg.State. It returns nil if the node is to run without a folder.
-func openStateFolder(cfg Config, log *slog.Logger, warning *sharedText, setHint func(hooks.Hint)) (*stateFolder, error) {
-	if cfg.State == "" {
+// openStateFolder locks and reads cfg.State. It returns nil if the node is to run without a folder. If the folder is
+// a default that is deferred, the goroutine opens it later.
+func openStateFolder(cfg Config, isDeferred bool, log *slog.Logger, warning *sharedText, setHint func(hooks.Hint)) (*stateFolder, error) {
+	f := &stateFolder{optional: cfg.StateOptional || isDeferred, log: log, warning: warning, setHint: setHint}
+	switch {
+	case isDeferred:
+		return f, nil
+	case cfg.State == "":
 		return nil, nil
 	}
 	path := smallfile.ExpandHome(cfg.State)
@@ -59,7 +65,6 @@ func openStateFolder(cfg Config, log *slog.Logger, warning *sharedText, setHint 
 		}
 	}
 
-	f := &stateFolder{optional: cfg.StateOptional, log: log, warning: warning, setHint: setHint}
 	dir, content, err := statedir.Open(path, cfg.Label, cfg.StateOptional)
 	locked, isLocked := errors.AsType[*statedir.Locked](err)
 	switch {
@@ -72,7 +77,7 @@ func openStateFolder(cfg Config, log *slog.Logger, warning *sharedText, setHint 
 		}
 	case isLocked && (cfg.StateOptional || cfg.sharesPorts()):
 		log.Info("another process uses the state folder; this node takes it over when that process ends", "folder", cfg.State)
-		f.takeover = &folderTakeover{locked: locked, since: time.Now()}
+		f.takeover.Store(&folderTakeover{locked: locked, since: time.Now()})
 	case cfg.StateOptional:
 		f.warnUnusable(err)
 		return nil, nil
@@ -164,7 +169,7 @@ func (f *stateFolder) start(a *agent) {
 	f.writes, f.abort, f.stopped = make(chan coordinator.Write, 2), abort, make(chan struct{})
 	go func() {
 		defer close(f.stopped)
-		if f.dir == nil && !f.takeOver(a) {
+		if a.c.home.isDeferred() && !f.openDeferred(a) || f.dir == nil && !f.takeOver(a) {
 			return
 		}
 		defer f.dir.Close()
@@ -212,7 +217,7 @@ func (f *stateFolder) write(ctx context.Context, a *agent, w coordinator.Write) 
 // awaitSlowWrite waits for the result of a write, and tells the cluster if the write hangs. The saves of this node wait
 // too, unless the folder is a default.
 func (f *stateFolder) awaitSlowWrite(a *agent, results <-chan coordinator.WriteResult) coordinator.WriteResult {
-	isSkipped := hooks.NodeOf(a.c).HasDefaultFolder.Load()
+	isSkipped := a.c.home != nil
 	if isSkipped {
 		a.post(a.node.SkipFolder)
 	}

@@ -102,7 +102,8 @@ Without a quorum, each side of a netsplit runs the child.
                       needs its own; with ports, each id or Go program gets a
                       subfolder. Default: for the highlander command, a folder
                       in $STATE_DIRECTORY. If that is not set, cron uses
-                      $XDG_STATE_HOME or ~/.local/state. Other nodes have none.
+                      $XDG_STATE_HOME or ~/.local/state. So does a Go program
+                      with jobs or checkpoints. Other nodes have none.
   expect=N            In a cluster without a quorum, start no child until N
                       nodes are present, including this node. By default, a node
                       that finds no running cluster waits for 4s.

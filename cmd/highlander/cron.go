@@ -66,10 +66,6 @@ stop signal. A second SIGINT or SIGTERM kills them.
 		}
 		return flags.withNode(cmd, func(cfg node.Config) error {
 			flags.logJobs(cfg.Log)
-			if cfg.Cluster.MayForget() {
-				cfg.Log.Warn("this node has no lasting state folder: a restart of all nodes forgets the record of the jobs, with pauses and missed ticks",
-					"remedy", "add state=DIR to the gossip:// URL, with a folder on a disk or volume that lasts")
-			}
 			return node.Cron(cmd.Context(), cfg, flags.config(cfg.Log, cmd.ErrOrStderr()))
 		})
 	}

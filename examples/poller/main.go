@@ -2,8 +2,7 @@
 // line. One of its replicas polls. Its cursor is in the checkpoint, so the next one continues there.
 //
 // It handles a line first and saves the cursor afterwards, so a crash in between repeats that line.
-// In an embedded cluster without state folders, the poller starts at the top again when all replicas
-// have stopped. With gossip.Config.State, or with a cluster on a server, it does not.
+// The cursor outlasts a stop of all replicas, in the default state folder: see gossip.Config.State.
 package main
 
 import (

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"net/netip"
+	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
@@ -13,6 +14,7 @@ import (
 
 	"highlander/gossip"
 	"highlander/internal/base/retry"
+	"highlander/internal/connect/statehome"
 	"highlander/internal/hooks"
 	"highlander/internal/test/suite"
 	"highlander/tests/tools/memnet"
@@ -130,6 +132,10 @@ func (e *embedded) joinOn(ctx context.Context, machine int, name string) (_ high
 	launched := now()
 	cfg := e.configOf(machine, folder)
 	cfg.Name, cfg.Port = name, hooks.NewPort(port, port, port.Dial).(*gossip.Port)
+	if e.config.DefaultFolders {
+		place := statehome.Folder{Path: filepath.Join(folder, defaultFolder), Storage: statehome.Local}
+		ctx = statehome.WithOwner(ctx, statehome.Owner{Find: func(string, string) statehome.Folder { return place }})
+	}
 	cluster, err := gossip.Join(ctx, cfg)
 	if err != nil {
 		if ctx.Err() == nil {
@@ -164,7 +170,7 @@ func (e *embedded) configOf(machine int, folder string) gossip.Config {
 	if !e.config.NoQuorum {
 		cfg.Quorum = quorum
 	}
-	if !e.config.NoFolders {
+	if !e.config.NoFolders && !e.config.DefaultFolders {
 		cfg.State = folder
 	}
 	return cfg

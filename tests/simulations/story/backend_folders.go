@@ -23,6 +23,9 @@ type folders struct {
 	of    map[owner][]*folder
 }
 
+// defaultFolder is the subfolder that a process uses with Cluster.DefaultFolders.
+const defaultFolder = "default"
+
 // owner identifies the processes that use the same folders: they have the same machine and the same name.
 type owner struct {
 	machine int
@@ -85,9 +88,10 @@ func (f *folders) leave(d *folder, link string, hasCrashed bool) {
 	defer f.mu.Unlock()
 	f.check(os.Remove(link))
 	if hasCrashed && link == d.links[0] {
-		// With NoFolders, there is no lock file.
-		if err := os.Remove(filepath.Join(d.path, "highlander.lock")); !errors.Is(err, fs.ErrNotExist) {
-			f.check(err)
+		for _, dir := range []string{"", defaultFolder} { // at most one has a lock file
+			if err := os.Remove(filepath.Join(d.path, dir, "highlander.lock")); !errors.Is(err, fs.ErrNotExist) {
+				f.check(err)
+			}
 		}
 	}
 	d.links = slices.DeleteFunc(d.links, func(other string) bool { return other == link })

@@ -27,6 +27,7 @@ func DrawEmbedded(seed uint64) Story {
 		}
 	}
 	d.finish(&s)
+	s.Cluster.DefaultFolders = s.Cluster.NoPorts && len(s.Program.Jobs) > 0 && d.chance(50) // other programs keep no history
 	return s
 }
 

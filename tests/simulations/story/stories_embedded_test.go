@@ -147,6 +147,16 @@ func TestPauseOutlastsAPowerFailureOfAllHosts(t *testing.T) {
 	})
 }
 
+func TestPauseOutlastsAPowerFailureInTheDefaultFolders(t *testing.T) {
+	s := powerFailsAfterPause
+	s.Cluster.DefaultFolders = true
+	playOn(t, onlyEmbedded, s, func(t *testing.T, j *Journal) {
+		if runs := j.RunsOf("job"); len(runs) != 1 {
+			t.Errorf("the job has run %d times, want once", len(runs))
+		}
+	})
+}
+
 func TestWithoutFoldersAPowerFailureEndsAPause(t *testing.T) {
 	s := powerFailsAfterPause
 	s.Cluster.Kind, s.Cluster.NoFolders = Embedded, true

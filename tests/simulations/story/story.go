@@ -44,6 +44,9 @@ type Cluster struct {
 	NoPorts   bool // there are no idle processes, so a, b and c must have one replica each
 	NoQuorum  bool // the rules do not allow for this
 	NoFolders bool // nor for this
+
+	// DefaultFolders gives the processes the default folder of a Go program, which they create when they need it.
+	DefaultFolders bool
 }
 
 func (c Cluster) isServer() bool { return c.Kind == Notifying || c.Kind == Polling }

@@ -58,7 +58,6 @@ type Cluster interface {
 	Expect() int
 	HasQuorum() bool
 	Patience() time.Duration
-	MayForget() bool
 }
 
 // Service is a Kubernetes Service that reaches only the holder. Package endpoint implements it.

@@ -27,8 +27,8 @@ func TestDefaultState(t *testing.T) {
 		c, err := Parse("--cluster", test.url, suite.Logger())
 		suite.Must(t, err)
 		c.ChooseStateFolder(test.dirs, test.name)
-		if got := filepath.ToSlash(c.gossip.State); got != test.want || c.gossip.StateOptional != test.optional || c.MayForget() != (got == "") {
-			t.Errorf("%+v: the folder is %q, optional: %t, in memory: %t", test, got, c.gossip.StateOptional, c.MayForget())
+		if got := filepath.ToSlash(c.gossip.State); got != test.want || c.gossip.StateOptional != test.optional {
+			t.Errorf("%+v: the folder is %q, optional: %t", test, got, c.gossip.StateOptional)
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"highlander/gossip"
 	"highlander/internal/connect/clusterurl"
 	"highlander/internal/connect/driver"
-	"highlander/internal/hooks"
+	"highlander/internal/connect/statehome"
 	"highlander/internal/stores/storedriver"
 	"highlander/store"
 )
@@ -28,8 +28,7 @@ type Cluster struct {
 	server *store.Cluster // nil: the nodes themselves keep the leases
 	gossip gossip.Config  // without a server
 
-	defaultStorage storage // of the default state folder; unusable if the node has none
-	id             string  // see UseDefaultStateFolder
+	folderOwner statehome.Owner // see UseDefaultStateFolder
 }
 
 // Parse returns the cluster of a URL. An empty URL means gossip://. Source is the flag or variable
@@ -127,22 +126,15 @@ func (c *Cluster) Join(ctx context.Context) (joined highlander.Cluster, guarded 
 		guarded.Session = guard.Session{Server: c.url, Node: c.server.Node()}
 		return c.server, guarded, nil
 	}
-	cfg, began := c.gossip, time.Now()
+	cfg := c.gossip
 	port, err := cfg.Listen()
 	if err != nil {
 		return nil, guarded, plainError{err}
 	}
 	cfg.Port = port
-	node, err := gossip.Join(ctx, cfg)
+	node, err := gossip.Join(statehome.WithOwner(ctx, c.folderOwner), cfg)
 	if err != nil {
 		return nil, guarded, plainError{err}
-	}
-	if c.defaultStorage != unusable {
-		hooks.NodeOf(node).HasDefaultFolder.Store(true)
-		c.limitCatchUp(ctx, node, began)
-	}
-	if c.defaultStorage == temporary {
-		hooks.NodeOf(node).NewHintPart()(hooks.Hint{HasTemporaryState: true})
 	}
 	guarded.Port, err = port.File()
 	return node, guarded, err

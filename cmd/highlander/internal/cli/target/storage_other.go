@@ -1,5 +1,0 @@
-//go:build unix && !linux
-
-package target
-
-func fileSystemOf(string) storage { return local }

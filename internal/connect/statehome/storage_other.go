@@ -1,0 +1,5 @@
+//go:build unix && !linux
+
+package statehome
+
+func fileSystemOf(string) Storage { return Local }
