@@ -5,7 +5,6 @@ package main
 import (
 	"io"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -84,18 +83,23 @@ func TestRepeatedFlagIsRefusedIfItLosesAValue(t *testing.T) {
 	}
 }
 
-func TestOnlyAWorkerMustNotDetach(t *testing.T) {
-	t.Setenv("PATH", filepath.Dir(writeFile(t, "systemctl", "#!/bin/sh\n", 0o700))+":"+os.Getenv("PATH"))
-	restartWith := func(line string) []string {
-		return strings.Fields(line + " --id a --cluster " + alone + " -- systemctl restart app")
+func TestUnitIsRefusedWhereItWouldRunTwice(t *testing.T) {
+	const refusal = `the work of "systemctl restart" would go on`
+	for subcommand, want := range map[string]struct{ detached, attached []string }{
+		"serve":                  {[]string{refusal}, []string{refusal}},
+		"serve --restart no":     {[]string{refusal}, []string{refusal}},
+		"run --restart always":   {[]string{refusal}, []string{refusal}},
+		"run --when-done hold":   {detached: []string{refusal}},
+		"run":                    {},
+		"cron --schedule @daily": {},
+
+		"serve --when-done hold":                  {detached: []string{refusal}},
+		"serve --when-done hold --restart always": {[]string{refusal}, []string{refusal}},
+	} {
+		shell := strings.Fields(subcommand + " --id a --cluster " + alone + " -- sh -c")
+		checkRefusals(t, append(shell, "systemctl restart app"), want.detached...)
+		checkRefusals(t, append(shell, "systemctl restart --wait app"), want.attached...)
 	}
-	for _, line := range []string{"serve", "serve --restart no", "run --restart always", "serve --restart always --when-done hold"} {
-		checkRefusals(t, restartWith(line), `systemctl exits after "restart" and leaves the work running`)
-	}
-	for _, line := range []string{"run", "run --when-done hold", "serve --when-done hold", "cron --schedule @daily"} {
-		checkRefusals(t, restartWith(line))
-	}
-	checkRefusals(t, append(restartWith("serve"), "--wait"))
 }
 
 func TestCommentsFromTheRefusalKeepTheIDs(t *testing.T) {

@@ -119,9 +119,11 @@ func (f *runFlags) run(cmd *cobra.Command, args []string) error {
 	}
 	// A command that only takes its turn may be meant to leave work behind on every host, as
 	// "docker compose up -d" does in a rolling deploy.
-	isWorker := f.Restart == node.RestartAlways || cmd.Name() == "serve" && !f.HoldWhenDone
-	if isWorker {
-		f.refuse(daemonclient.CheckWorker(args))
+	switch {
+	case f.Restart == node.RestartAlways, cmd.Name() == "serve" && !f.HoldWhenDone:
+		f.refuse(daemonclient.CheckWorker(f.ID, args))
+	case f.HoldWhenDone:
+		f.refuse(daemonclient.CheckHeld(f.ID, args))
 	}
 	f.Work = problems.Command
 	if cmd.Name() == "serve" || f.Restart == node.RestartAlways { // two ways to run a worker
@@ -130,12 +132,7 @@ func (f *runFlags) run(cmd *cobra.Command, args []string) error {
 	if f.Work == problems.Command && f.Restart == node.RestartNo && !f.HoldWhenDone && !cmd.Flags().Changed("stop-exit-code") {
 		f.StopExitCode = 128 + int(syscall.SIGTERM) // a script must not take unfinished work for done
 	}
-	return f.withNode(cmd, func(cfg node.Config) error {
-		if isWorker || f.HoldWhenDone {
-			daemonclient.WarnOfWorker(cfg.Log, args)
-		}
-		return node.Run(cmd.Context(), cfg, f.RunConfig)
-	})
+	return f.withNode(cmd, func(cfg node.Config) error { return node.Run(cmd.Context(), cfg, f.RunConfig) })
 }
 
 // parse validates the flags and the command. Its errors are usage errors.

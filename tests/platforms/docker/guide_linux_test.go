@@ -32,6 +32,37 @@ func TestComposeWithADatabase(t *testing.T) {
 	p.checkLedgerSeesDoubleWork()
 }
 
+// One host follows the recipe for "docker run", and the other the recipe for Compose.
+func TestUnchangedImage(t *testing.T) {
+	t.Parallel()
+	hosts := startHosts(t, 2)
+	startPostgres(t, hosts[0].dir)
+	p := newProject(t, hosts, manual.Block(t, "guides/docker.md", "HIGHLANDER_CLUSTER=postgres"))
+	for _, h := range hosts {
+		h.write("image/Dockerfile", "FROM busybox\nCOPY app /usr/bin/\nENTRYPOINT [\"/usr/bin/worker\"]\nUSER 1000\n")
+		h.run("docker build --tag registry.example/app:1 image; cp ../highlander .")
+	}
+	ledger := p.ledgerFile + ":/ledger"
+
+	hosts[0].run(strings.Replace(manual.Block(t, "guides/docker.md", "docker run -d"), "-v ", "-v "+ledger+" -v ", 1))
+	p.next(worker)
+
+	settings := "image: registry.example/app:1\nenv_file: cluster.env\nnetwork_mode: host\n" +
+		strings.Replace(manual.Block(t, "guides/docker.md", "volumes:"), "[", "["+ledger+", ", 1)
+	hosts[1].write("compose.yaml", "services:\n  worker:\n    "+strings.ReplaceAll(settings, "\n", "\n    "))
+	hosts[1].run("docker compose up -d")
+	await(t, func() error {
+		_, err := hosts[1].try("docker compose logs | grep 'another node holds the id'")
+		return err
+	})
+
+	hosts[0].run("docker stop worker")
+	p.awaitEntry(0, worker, func(e entry) bool { return e.host == hosts[1].name })
+	if violations := p.ledger().secondChildren(); len(violations) > 0 {
+		t.Errorf("the worker ran twice: %v", violations)
+	}
+}
+
 func TestComposeEmbedded(t *testing.T) {
 	t.Parallel()
 	newProject(t, startHosts(t, 3), embeddedEnv(t)).testCompose()

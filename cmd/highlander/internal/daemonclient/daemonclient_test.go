@@ -1,25 +1,26 @@
 package daemonclient
 
 import (
-	"log/slog"
 	"strings"
 	"testing"
 )
 
-func TestCommandThatStartsAUnitOrContainerGetsAWarning(t *testing.T) {
-	for command, program := range map[string]string{
-		"systemctl start --wait app":                  "systemctl",
-		"systemctl --user restart --wait app":         "systemctl",
-		"sudo systemctl start --wait app":             "systemctl",
-		"/usr/bin/docker run --rm -e KEY=secret app":  "docker",
-		"docker --context prod container start -a db": "docker",
-		"docker exec app worker":                      "docker",
-		"docker compose -f prod.yaml up":              "docker",
-		"env -C /srv/app TAG=1 docker-compose up":     "docker-compose",
-		"/usr/bin/sudo -n -iu app -- podman run app":  "podman",
-		"sudo --user app env A=b podman-compose up":   "podman-compose",
-		"pm2 start app.js --no-daemon":                "pm2",
-		"npx pm2 start app.js":                        "pm2",
+func TestWorkerThatIsAUnitOrContainerIsRefused(t *testing.T) {
+	const unit, docker, podman = "ExecStart=", "as in: docker run", "as in: podman run"
+	for command, remedy := range map[string]string{
+		"systemctl start --wait app":                  unit,
+		"sudo systemctl --user restart app":           unit,
+		"/usr/bin/docker run --rm -e KEY=secret app":  docker,
+		"docker run -d app":                           docker,
+		"docker run app sh -c worker":                 docker,
+		"docker --context prod container start -a db": docker,
+		"docker exec app worker":                      docker,
+		"docker compose -f prod.yaml up":              docker,
+		"env -C /srv/app TAG=1 docker-compose up":     docker,
+		"/usr/bin/sudo -n -iu app -- podman run app":  podman,
+		"sudo --user app env A=b podman-compose up":   podman,
+		"pm2 start app.js --no-daemon":                "pm2-runtime with a PM2_HOME of its own",
+		"npx pm2 start app.js":                        "pm2-runtime with a PM2_HOME of its own",
 
 		"pm2-runtime start app.js":             "",
 		"docker events --filter event=start":   "",
@@ -35,12 +36,42 @@ func TestCommandThatStartsAUnitOrContainerGetsAWarning(t *testing.T) {
 		"env RUNTIME=/usr/bin/docker agent up": "",
 		"sudo -u":                              "",
 	} {
-		var output strings.Builder
-		WarnOfWorker(slog.New(slog.NewTextHandler(&output, nil)), strings.Fields(command))
+		err := CheckWorker("app", strings.Fields(command))
+		if (err != nil) != (remedy != "") || err != nil && (!strings.Contains(err.Error(), remedy) || strings.Contains(err.Error(), "secret")) {
+			t.Errorf("%s: got %v, want the remedy %q", command, err, remedy)
+		}
+	}
+}
 
-		_, got, _ := strings.Cut(strings.TrimSpace(output.String()), " program=")
-		if got != program || strings.Contains(output.String(), "secret") {
-			t.Errorf("%s: the log is %q, want a warning for %q", command, output.String(), program)
+func TestScriptIsRefusedIfItsWorkIsAUnitOrContainer(t *testing.T) {
+	for script, want := range map[string]bool{
+		"docker run -d app": true,
+		"docker rm -f app; ./prepare && exec docker run --name app app":     true,
+		"cd /srv && docker compose up -d && docker compose logs -f":         true,
+		"docker run app 2>&1 | tee log":                                     true,
+		"docker run -d app; sleep infinity":                                 true,
+		"docker run --name app app; docker rm app; exit 1":                  true,
+		"trap 'docker stop app' TERM; docker run app & wait":                true,
+		"systemctl start app; while systemctl is-active app; do :; done":    true,
+		"until pg_isready; do sleep 1; done; docker run app":                true,
+		"if test -e /new; then docker run new; else docker run old; fi":     true,
+		"sudo -u app sh -c 'pm2 start app.js' && exec tail -f /var/log/pm2": true,
+
+		"docker run --rm migrate && exec worker":                       false,
+		"systemctl start redis; worker":                                false,
+		"docker exec db pg_isready && worker | tee log":                false,
+		"docker compose up -d db; worker; docker compose down":         false,
+		"systemctl start nginx; tail -F access.log | ship":             false,
+		"systemctl start docker; docker events":                        false,
+		"produce | docker exec -i db psql":                             false,
+		"while next; do docker run --rm convert; sleep 5; done":        false,
+		"while :; do for a in 1 2; do :; done; docker exec db a; done": false,
+		`worker "$(docker exec db cat port)"`:                          false,
+		"echo 'docker run app'":                                        false,
+		"":                                                             false,
+	} {
+		if err := CheckWorker("app", []string{"sh", "-ec", script}); (err != nil) != want {
+			t.Errorf("%s: got %v, want a refusal: %v", script, err, want)
 		}
 	}
 }
@@ -85,15 +116,7 @@ func TestJobThatRunsInAContainerGetsAWarningUnlessItHasARemedy(t *testing.T) {
 	}
 }
 
-func TestWarningAboutPM2NamesItsRuntime(t *testing.T) {
-	var log strings.Builder
-	WarnOfWorker(slog.New(slog.NewTextHandler(&log, nil)), []string{"pm2", "start", "app.js"})
-	if !strings.Contains(log.String(), "pm2-runtime with a PM2_HOME of its own") {
-		t.Errorf("the warning is %q", log.String())
-	}
-}
-
-func TestWorkerThatDetachesIsRefused(t *testing.T) {
+func TestHeldCommandThatDetachesIsRefused(t *testing.T) {
 	for command, want := range map[string]bool{
 		"systemctl start app":               true,
 		"sudo systemctl --user restart app": true,
@@ -129,7 +152,7 @@ func TestWorkerThatDetachesIsRefused(t *testing.T) {
 		"env PM2_HOME=/run/app pm2-runtime start app.js":     false,
 		"./worker start -d":                                  false,
 	} {
-		err := CheckWorker(strings.Fields(command))
+		err := CheckHeld("app", strings.Fields(command))
 		if (err != nil) != want || err != nil && strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: got %v, want a refusal: %v", command, err, want)
 		}

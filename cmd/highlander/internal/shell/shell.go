@@ -16,6 +16,7 @@ type Command struct {
 	Args      []Word   // the program and its arguments
 	Files     []Word   // the targets of its redirections
 	Depth     int      // how many subshells in parentheses enclose it
+	IsInLoop  bool     // it is part of a while, until or for loop
 }
 
 // Word is a word of a command.
@@ -36,6 +37,7 @@ func Pipelines(line string) (pipelines []Pipeline) {
 	}
 	isPiped := map[*syntax.Stmt]bool{}
 	var subshells []*syntax.Subshell // around the current statement
+	var loopEnd syntax.Pos           // of the latest outermost loop
 	syntax.Walk(file, func(node syntax.Node) bool {
 		statement, ok := node.(*syntax.Stmt)
 		if !ok {
@@ -45,8 +47,14 @@ func Pipelines(line string) (pipelines []Pipeline) {
 		subshells = slices.DeleteFunc(subshells, func(s *syntax.Subshell) bool { return !s.End().After(statement.Pos()) })
 		command := commandOf(line, statement)
 		command.Depth = len(subshells)
-		if subshell, ok := statement.Cmd.(*syntax.Subshell); ok {
-			subshells = append(subshells, subshell)
+		command.IsInLoop = loopEnd.After(statement.Pos())
+		switch construct := statement.Cmd.(type) {
+		case *syntax.Subshell:
+			subshells = append(subshells, construct)
+		case *syntax.WhileClause, *syntax.ForClause:
+			if !command.IsInLoop {
+				loopEnd = construct.End()
+			}
 		}
 
 		switch list, isList := statement.Cmd.(*syntax.BinaryCmd); {
