@@ -154,9 +154,6 @@ func (f *cronFlags) checkMode(cmd *cobra.Command, args []string) error {
 		}
 		return nil
 	}
-	if err := checkCutFlag(cmd, args); err != nil {
-		return err
-	}
 
 	switch {
 	case !given("id") && !given("schedule") && len(args) > 0 && cmd.ArgsLenAtDash() < 0:

@@ -146,7 +146,6 @@ func (f *runFlags) parse(cmd *cobra.Command, args []string) error {
 
 	err := cmp.Or(
 		checkSwallowedFlags(cmd),
-		checkCutFlag(cmd, args),
 		checkID(cmd, f.id),
 		checkLateCluster(cmd, args),
 		f.checkValues(cmd),

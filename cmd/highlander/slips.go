@@ -55,8 +55,8 @@ func checkID(cmd *cobra.Command, id string) error {
 var namesCluster = regexp.MustCompile(`://|\b(?:host|dbname)=|@(?:tcp|unix)\(`)
 
 // checkLateCluster refuses "run --id ID COMMAND --cluster URL", where the command would get the
-// flag. A command may have a --cluster of its own: after "--", beside highlander's, or with a
-// value that is no URL.
+// flag, and the node would join the cluster of $HIGHLANDER_CLUSTER instead. A command may have a
+// --cluster of its own: after "--", beside highlander's, or with a value that is no URL.
 func checkLateCluster(cmd *cobra.Command, args []string) error {
 	if cmd.ArgsLenAtDash() >= 0 || cmd.Flags().Changed("cluster") {
 		return nil
@@ -75,13 +75,4 @@ func checkLateCluster(cmd *cobra.Command, args []string) error {
 		}
 	}
 	return nil
-}
-
-// checkCutFlag explains "run --cluster URL?a=1&b=2 -- COMMAND", of which highlander gets no command. The shell
-// runs what comes before the '&' in the background, and takes the next parameter for the assignment of a variable.
-func checkCutFlag(cmd *cobra.Command, args []string) error {
-	if len(args) > 0 || cmd.ArgsLenAtDash() >= 0 || !strings.Contains(cmd.Flags().Lookup("cluster").Value.String(), "?") {
-		return nil
-	}
-	return cli.UsageErrorf("the command is missing; write it after --, and if the shell has cut --cluster at an '&', put the whole URL in quotes")
 }

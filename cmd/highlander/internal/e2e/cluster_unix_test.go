@@ -39,7 +39,7 @@ func TestURLThatTheShellHasCutIsRefused(t *testing.T) {
 	url := "postgres://" + busyAddr(t) + "/db?ttl=62s&schema=jobs"
 	p := startInShell(t, `"$0" run --id x --cluster `+url+` -- true; wait $!`)
 	p.exits(cli.ExitUsage)
-	p.stderr.next("'&'", "put the whole URL in quotes")
+	p.stderr.next("the command is missing")
 }
 
 func TestKeyFromTheEnvironmentIsUsedAndNotPassedOn(t *testing.T) {
