@@ -172,17 +172,19 @@ func TestInputOfAJobIsInNoCommandLineOrEnvironment(t *testing.T) {
 	}
 }
 
-func TestCommandLineShowsNoPassword(t *testing.T) {
+func TestCommandLineShowsNoSecret(t *testing.T) {
 	t.Parallel()
 	server, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	must(t, err)
 	t.Cleanup(func() { _ = server.Close() })
 	address := server.Addr().String()
-	args := func(password, short string) []string {
+	args := func(password, short, command string) []string {
 		return []string{"serve", "--id", "worker", "--cluster=redis://app:" + password + "@" + address,
-			"--health-url", "http://app:" + short + "@" + address + "/health", "--", "true", "http://localhost:8080/ --mail ops@example.com"}
+			"--health-url", "http://app:" + short + "@" + address + "/health?" + password,
+			"--notify", command, "--only-if=" + command, "--log-level", "info",
+			"--", "true", "http://localhost:8080/ --mail ops@example.com", "--notify", "ops"}
 	}
-	p := start(t, args("s3cret-pw", "pw")...)
+	p := start(t, args("s3cret-pw", "pw", "echo s3cret")...)
 
 	must(t, server.SetDeadline(time.Now().Add(suite.Timeout)))
 	conn, err := server.Accept()
@@ -198,7 +200,7 @@ func TestCommandLineShowsNoPassword(t *testing.T) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", p.cmd.Process.Pid))
 	must(t, err)
 	got := strings.Split(strings.TrimSuffix(string(text), "\x00"), "\x00")[1:]
-	if want := args("xxxxxxxxx", "xx"); !slices.Equal(got, want) {
+	if want := args("xxxxxxxxx", "xx", "xxxxxxxxxxx"); !slices.Equal(got, want) {
 		t.Errorf("the command line is %q, want %q", got, want)
 	}
 }
