@@ -95,7 +95,7 @@ func addRunFlags(cmd *cobra.Command, defaults node.RunConfig) {
 	set.DurationVar(&f.shutdown, "shutdown", highlander.DefaultShutdown, "time from the stop signal to SIGKILL")
 	set.StringVar(&f.stopSignal, "stop-signal", "TERM", "the `SIGNAL` that stops the command; it also stops highlander")
 	set.BoolVar(&f.signalMain, "signal-main", false, "send the stop signal to the main process first, and to the other processes when it has exited")
-	set.IntVar(&f.StopExitCode, "stop-exit-code", 0, "exit code instead of 0 when a signal stops highlander (default: 143 with --restart no, otherwise 0)")
+	set.IntVar(&f.StopExitCode, "stop-exit-code", 0, "exit code instead of 0 when a signal stops highlander (default: 143, or 0 with --restart always or --when-done hold)")
 
 	f.checks.add(set, "the command", "an unhealthy command is stopped and restarted, on another node if there is a standby")
 	f.alarm.add(set, "a crash loop begins, when the command fails with --restart no")
@@ -129,8 +129,10 @@ func (f *runFlags) run(cmd *cobra.Command, args []string) error {
 	if cmd.Name() == "serve" || f.Restart == node.RestartAlways { // two ways to run a worker
 		f.Work = problems.Worker
 	}
-	if f.Work == problems.Command && f.Restart == node.RestartNo && !f.HoldWhenDone && !cmd.Flags().Changed("stop-exit-code") {
-		f.StopExitCode = 128 + int(syscall.SIGTERM) // a script must not take unfinished work for done
+	// A script must not take unfinished work for done. For a worker, and for a node that holds its id when it is
+	// done, a signal is the normal end.
+	if f.Work == problems.Command && !f.HoldWhenDone && !cmd.Flags().Changed("stop-exit-code") {
+		f.StopExitCode = 128 + int(syscall.SIGTERM)
 	}
 	return f.withNode(cmd, func(cfg node.Config) error { return node.Run(cmd.Context(), cfg, f.RunConfig) })
 }

@@ -40,7 +40,7 @@ func TestBackoffOutlastsAnOutageOfTheCommandsDatabase(t *testing.T) {
 		standby = nodes[1]
 	}
 	standby.signal(syscall.SIGTERM)
-	standby.exits(0)
+	standby.exits(143)
 	holder.signal(syscall.SIGTERM)
 	holder.exits(7)
 }
@@ -59,7 +59,7 @@ func TestUnhealthyCommandMovesToAnotherHost(t *testing.T) {
 	sick.set()
 	standby.stdout.next("runs on")
 	holder.signal(syscall.SIGTERM)
-	holder.exits(0)
+	holder.exits(143)
 	if holder.stdout.count("\n") != holder.stdout.count("runs on") {
 		t.Error("the output of the check is mixed with that of the command")
 	}
@@ -235,7 +235,7 @@ func TestLongShutdownOnAServer(t *testing.T) {
 	next := startStandby(t, server.with("ttl="+steadyTTL.String()), "trap '' TERM; echo up $$"+idle, "--shutdown", "5m")
 	holder.signal(syscall.SIGTERM)
 	holder.stdout.next("finished")
-	holder.exits(0)
+	holder.exits(143)
 
 	// Without renewals it gets what the lease has left.
 	pid := numberAfter(t, next, "up")

@@ -77,12 +77,12 @@ func TestNginxFinishesADownloadDuringAHandOver(t *testing.T) {
 					t.Error("the standby took over before the download was finished")
 				}
 			} else {
-				holder.exits(0)
+				holder.exits(143)
 			}
 			if n, err := io.Copy(io.Discard, download.Body); (n == size) != finishes {
 				t.Errorf("the download got %d of %d bytes, and error %v", n, size, err)
 			}
-			holder.exits(0)
+			holder.exits(143)
 
 			standby.stderr.next("start worker process ")
 			response, err := client.Head("http://" + addr + "/large")

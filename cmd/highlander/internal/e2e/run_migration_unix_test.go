@@ -140,3 +140,34 @@ func TestMigrationThatIsStoppedStartsNoApp(t *testing.T) {
 		})
 	}
 }
+
+func TestStopIsASuccessOnlyWhereItIsTheNormalEnd(t *testing.T) {
+	t.Parallel()
+	for subcommand, want := range map[string]int{
+		"run":                    143,
+		"run --restart no":       143,
+		"run --stop-exit-code 0": 0,
+		"run --restart always":   0,
+		"run --when-done hold":   0,
+		"serve":                  0,
+	} {
+		t.Run(subcommand, func(t *testing.T) {
+			t.Parallel()
+			startOn := func(url string) *process {
+				return start(t, append(words(subcommand), "--id", "x", "--cluster", url, "--", "sh", "-c", "trap 'exit 0' TERM; echo started; sleep 600 & wait")...)
+			}
+			first, second := patientPair(t)
+			holder := startOn(first)
+			holder.stdout.next("started")
+			standby := startOn(second)
+			standby.stderr.next("another node holds the id")
+			for _, p := range []*process{standby, holder} {
+				p.signal(syscall.SIGTERM)
+				p.exits(want)
+			}
+			if standby.stdout.all() != "" {
+				t.Error("the standby has run the command")
+			}
+		})
+	}
+}

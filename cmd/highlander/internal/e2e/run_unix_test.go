@@ -279,7 +279,6 @@ func TestStoppedBySIGTERMItExitsAsTheCommandDoes(t *testing.T) {
 		code   int
 	}{
 		"with a code of its own": {`trap 'exit 7' TERM; echo up; while :; do sleep 1 & wait; done`, 7},
-		"without complaint":      {`trap 'exit 0' TERM; echo up; while :; do sleep 1 & wait; done`, 0},
 		"by the signal":          {`echo up; exec sleep 1000`, 128 + 15},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -332,21 +331,7 @@ func TestSecondInterruptKillsADeafCommand(t *testing.T) {
 	p.exits(128 + 9)
 }
 
-func TestWaitingNodeStoppedBySIGTERMExitsWith0(t *testing.T) {
-	t.Parallel()
-	urls := patientURLs(t)
-	first := startNode(t, urls[0], forever)
-	first.stdout.next("hello runs on")
-	second := startNode(t, urls[1], forever)
-	second.stderr.next("another node holds the id")
-	second.signal(syscall.SIGTERM)
-	second.exits(0)
-	if second.stdout.all() != "" {
-		t.Error("the waiting node has run the command")
-	}
-}
-
-func TestNodeWhoseCommandWasMovedExitsWith0(t *testing.T) {
+func TestNodeWhoseCommandWasMovedExitsAsAStandby(t *testing.T) {
 	t.Parallel()
 	urls := patientURLs(t)
 	first := startNode(t, urls[0], forever)
@@ -358,7 +343,7 @@ func TestNodeWhoseCommandWasMovedExitsWith0(t *testing.T) {
 	move.exits(0)
 	second.stdout.next("hello runs on")
 	first.signal(syscall.SIGTERM)
-	first.exits(0)
+	first.exits(143)
 }
 
 func TestNodeThatStillLooksForOthersStopsAtASignal(t *testing.T) {
@@ -376,7 +361,7 @@ func TestNodeThatStillLooksForOthersStopsAtASignal(t *testing.T) {
 	}
 	p.signal(syscall.SIGTERM)
 	p.stderr.next("stopping at a signal")
-	p.exits(0)
+	p.exits(143)
 }
 
 func TestWhenDoneExitEachNodeHasItsTurn(t *testing.T) {
@@ -595,7 +580,7 @@ func TestHealthIsServedBeforeTheNodeHasJoined(t *testing.T) {
 		}
 	}
 	p.signal(syscall.SIGTERM)
-	p.exits(0)
+	p.exits(143)
 }
 
 // oneRuns waits until one of up to three nodes says that it runs the command.

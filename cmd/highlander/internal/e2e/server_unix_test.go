@@ -152,7 +152,7 @@ func TestCommandRunsOnOneNodeOfAServer(t *testing.T) {
 		}
 		mustNotOverlap(t, first, second, third, fourth)
 		third.signal(syscall.SIGTERM)
-		third.exits(0)
+		third.exits(143)
 	})
 }
 
@@ -190,7 +190,7 @@ func TestCommandEndsWithALeaseThatTheServerDoesNotRenew(t *testing.T) {
 		gone := startLocked(t, url, lock)
 		gone.stderr.next("level=WARN")
 		gone.signal(syscall.SIGTERM)
-		gone.exits(0)
+		gone.exits(143)
 		node.signal(os.Kill) // else either may be first when the server is back
 		node.exits(-1)
 		must(t, s.Start())

@@ -72,7 +72,7 @@ func TestSignalMainLetsAMasterStopItsWorkers(t *testing.T) {
 	p.stdout.next("task finished")
 	p.stdout.next("master ends")
 	p.stdout.nextEach("helper stopped", "daemon stopped")
-	p.exits(0)
+	p.exits(143)
 }
 
 func TestSignalMainKillsAllWhenTheTimeIsUp(t *testing.T) {
@@ -96,7 +96,7 @@ func TestStopSignalStopsCommandAndHighlander(t *testing.T) {
 			standby := startStandby(t, second, script, flags...)
 
 			standby.signal(sent)
-			standby.exits(0)
+			standby.exits(143)
 			holder.signal(sent)
 			holder.exits(3)
 			holder.mustHavePrinted("up\n")

@@ -79,7 +79,7 @@ func TestNodeWithoutItsClusterIsReadyAndSaysWhatItWaitsFor(t *testing.T) {
 		alone + "?quorum=2":           "waits for its quorum: it reaches 1 of the 2 nodes",
 		"redis://me:s3cret@" + server: "waiting for the server redis://" + server,
 	} {
-		waiting[prepareNode(t, url, forever)] = status
+		waiting[prepareNode(t, url, forever, "--restart", "always")] = status
 		waiting[prepare(t, "cron", "--id", "job", "--cluster", url, "--schedule", "@daily", "true")] = status
 	}
 	messages := map[*process]*output{}

@@ -43,7 +43,7 @@ func TestRunStopsWhenItsTerminalIsGone(t *testing.T) {
 	must(t, person.Close())
 	p.stderr.next("stopping at a signal", "hangup")
 	p.stdout.next("cleaned up")
-	p.exits(0)
+	p.exits(143)
 }
 
 // A SIGHUP alone is for the command, also in a terminal.
