@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -54,5 +55,33 @@ func TestLineThatBashQuotesIsHiddenEverywhere(t *testing.T) {
 	})
 	if strings.Contains(status+p.stderr.all(), "s3cret") {
 		t.Errorf("the status and the message are:\n%s", status)
+	}
+}
+
+func TestTraceOfAShellShowsNoSecretVariable(t *testing.T) {
+	t.Parallel()
+	const trace = `set -x; : sent "$API_TOKEN" "$PGPASSWORD"`
+	crontab := func(line string) string {
+		return writeFile(t, "crontab", "PGPASSWORD=s3cret-of-the-file\n"+line+"\n", 0o600)
+	}
+	for name, test := range map[string]struct {
+		args []string
+		want string
+	}{
+		"worker":      {[]string{"serve", "--", "sh", "-c", trace + "; exit 1"}, "sent xxxxx"},
+		"check":       {[]string{"serve", "--only-if", `echo sent "$API_TOKEN"; exit 1`, "--", "true"}, "sent xxxxx"},
+		"failed job":  {[]string{"cron", "--file", crontab("@reboot " + trace + "; exit 1")}, "sent xxxxx xxxxx"},
+		"running job": {[]string{"cron", "--file", crontab("@every 1s " + trace + "; sleep 600")}, "sent xxxxx xxxxx"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			url := clusterURLs(t, 1)[0]
+			p := prepare(t, slices.Insert(test.args, 1, "--id", "shop", "--cluster", url)...)
+			p.cmd.Env = append(p.cmd.Env, "API_TOKEN=s3cret-of-the-node")
+			p.start()
+			if status := awaitOutput(t, []string{"status", "--json", "--cluster", url}, 0, test.want); strings.Contains(status, "s3cret") {
+				t.Errorf("the status is:\n%s", status)
+			}
+		})
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"strings"
 	"time"
 
@@ -104,7 +105,9 @@ func (c *commandCheck) runWith(ctx context.Context, env []string) (exit guard.Ex
 }
 
 // lastLine returns the last line that the latest run has printed.
-func (c *commandCheck) lastLine() string { return lastLineOf(c.output.Tail()) }
+func (c *commandCheck) lastLine() string {
+	return lastLineOf(safeerr.HideVariables(c.output.Tail(), os.Environ(), c.command.Args))
+}
 
 func (c *commandCheck) close() {
 	c.guard.Close()

@@ -204,7 +204,7 @@ func (r *runner) serve(ctx, aborting context.Context) error {
 	defer input.Close()
 	service := &commandService{
 		run:        r.runCommand,
-		output:     func() string { return safeerr.HidePasswords(r.program.output.Tail(), r.clusterURL) },
+		output:     r.lastOutput,
 		starved:    r.node.watchStarvation("").explain,
 		input:      input,
 		restart:    r.cfg.Restart,
@@ -260,6 +260,11 @@ func (r *runner) serve(ctx, aborting context.Context) error {
 		return &cli.ExitError{Code: r.cfg.ConflictExitCode}
 	}
 	return service.withExitCode(err)
+}
+
+// lastOutput returns the end of the output of the latest run, without secrets.
+func (r *runner) lastOutput() string {
+	return safeerr.HidePasswords(safeerr.HideVariables(r.program.output.Tail(), os.Environ(), r.cfg.Command.Args), r.clusterURL)
 }
 
 // runCommand runs the command once. Meanwhile the Service of --service reaches this pod.
