@@ -88,7 +88,7 @@ func (s *redisStore) explain(err error) error {
 	case says("MOVED "):
 		remedy = "the key is on another node of a Redis Cluster; a client given to redis.New must be a ClusterClient, and a URL needs Redis 6.2 or later"
 	case says("unknown command") && says("eval", "EVAL"):
-		remedy = "the server must allow Lua scripts; for a Sentinel, a client given to redis.New must be a FailoverClient, and a URL needs Redis 6.2 or later"
+		remedy = "the server must allow Lua scripts; for a Sentinel, use a URL instead of redis.New, and Redis 6.2 or later"
 	case says("after non deterministic commands"):
 		return errors.New("the server is too old: upgrade to Redis 5.0 or later, and leave lua-replicate-commands on")
 	case says("SELECT is not allowed", "DB index is out of range"):

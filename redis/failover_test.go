@@ -218,10 +218,7 @@ func TestSentinelFailOver(t *testing.T) {
 	t.Run("the primary is killed", func(t *testing.T) {
 		t.Parallel()
 		d := startSentinels(t)
-		d.checkFailOver(t, []opener{
-			byURL("redis+sentinel://app:secret@" + strings.Join(d.otherAddrs(), ",") + "/main"),
-			byClient(t, client.NewFailoverClient(&client.FailoverOptions{MasterName: "main", SentinelAddrs: d.otherAddrs()})),
-		}, func() {
+		d.checkFailOver(t, []opener{byURL("redis+sentinel://app:secret@" + strings.Join(d.otherAddrs(), ",") + "/main")}, func() {
 			must(t, d.primary.Crash())
 			detectQuickly(t, d.others)
 		})

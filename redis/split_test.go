@@ -155,7 +155,6 @@ func TestWarningAboutAnUnfencedPrimary(t *testing.T) {
 			return redis.Open(patient("redis://"+user+":secret@"+host.addr()), opts...)
 		}
 	}
-	failover := client.NewFailoverClient(&client.FailoverOptions{MasterName: "main", SentinelAddrs: []string{sentinel.addr()}, ReadTimeout: patience})
 	plain := client.NewClient(&client.Options{Addr: primary.addr(), ReadTimeout: patience})
 
 	// A node of the first Sentinel then asks the second too, which does not tell it down-after-milliseconds.
@@ -180,7 +179,6 @@ func TestWarningAboutAnUnfencedPrimary(t *testing.T) {
 		"a lag of zero":    {open: as("app", locked), replicas: 1, warnings: 1},
 		"no right to INFO": {open: as("limited", locked), lag: 10},
 		"no Sentinel":      {open: as("app", primary), lag: 10},
-		"a FailoverClient": {open: byClient(t, failover), lag: 10, warnings: 1},
 		"a plain client":   {open: byClient(t, plain), lag: 10},
 	} {
 		t.Run(name, func(t *testing.T) {
