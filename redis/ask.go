@@ -19,14 +19,12 @@ type location struct {
 	primary    string   // HOST:PORT, or the path of a socket
 	peers      []string // the other Sentinels, or the nodes of the Redis Cluster
 	masterName string   // under which Sentinels know the primary
-	epoch      uint64   // of the last fail-over that a Sentinel knows of; 0 if it may not be read
+	epoch      uint64   // of the last fail-over that a Sentinel knows of
 
-	// downAfter is how long a Sentinel waits for a silent primary. It is 0 if the login may not read that
-	// setting, or may not count the Sentinels.
-	downAfter      time.Duration
-	knowsNoReplica bool // the Sentinel has no server to promote
+	downAfter time.Duration // how long a Sentinel waits for a silent primary
+	census    census
 
-	// fingerprint identifies a Sentinel by the run ids of all others, which takes no further right.
+	// fingerprint identifies a Sentinel by the run ids of all others.
 	// It is empty if the Sentinel lists none.
 	fingerprint string
 
@@ -131,32 +129,37 @@ func (l *locator) askSentinel(ctx context.Context, sentinel *redis.Client, at *l
 		at.masterName = names[0]
 	}
 
-	// The epoch is read first, so that it is never later than the address.
-	master := redis.NewMapStringStringCmd(ctx, "sentinel", "master", at.masterName)
-	if err := processIfAllowed(ctx, sentinel, master); err != nil {
-		return err
-	}
-	at.epoch, _ = strconv.ParseUint(master.Val()["config-epoch"], 10, 64)
-
-	at.primary, err = primaryByName(ctx, sentinel, at.masterName)
+	err = describeMaster(ctx, sentinel, l.last.servers, at)
 	switch {
-	case errors.Is(err, redis.Nil):
+	case errors.Is(err, redis.Nil), redis.HasErrorPrefix(err, "No such master"):
 		names, _ := masterNames(ctx, sentinel)
 		return fmt.Errorf("the Sentinel knows no master %q; it monitors %q", at.masterName, names)
 	case redis.IsPermissionError(err):
-		return errors.New("the user of the Sentinel needs the right +sentinel|get-master-addr-by-name")
-	case err != nil:
+		return errSentinelRights
+	}
+	return err
+}
+
+// errSentinelRights refuses a login with which a node could not count the Sentinels, and so could not notice a netsplit.
+var errSentinelRights = errors.New("the user of the Sentinel needs the rights +sentinel|get-master-addr-by-name +sentinel|master +sentinel|sentinels")
+
+// describeMaster fills in what a Sentinel knows about at.masterName.
+func describeMaster(ctx context.Context, sentinel *redis.Client, previous census, at *location) (err error) {
+	// The epoch is read first, so that it is never later than the address.
+	master := redis.NewMapStringStringCmd(ctx, "sentinel", "master", at.masterName)
+	if err := sentinel.Process(ctx, master); err != nil {
+		return err
+	}
+	at.epoch, _ = strconv.ParseUint(master.Val()["config-epoch"], 10, 64)
+	at.downAfter = milliseconds(master.Val()["down-after-milliseconds"])
+	if at.primary, err = primaryByName(ctx, sentinel, at.masterName); err != nil {
 		return err
 	}
 
 	others := redis.NewMapStringStringSliceCmd(ctx, "sentinel", "sentinels", at.masterName)
-	if err := processIfAllowed(ctx, sentinel, others); err != nil {
+	if err := sentinel.Process(ctx, others); err != nil {
 		return err
 	}
-	if others.Err() == nil {
-		at.downAfter, _ = time.ParseDuration(master.Val()["down-after-milliseconds"] + "ms")
-	}
-	at.knowsNoReplica = master.Val()["num-slaves"] == "0"
 	var runIDs []string
 	for _, other := range others.Val() {
 		at.peers = append(at.peers, net.JoinHostPort(other["ip"], other["port"]))
@@ -164,17 +167,20 @@ func (l *locator) askSentinel(ctx context.Context, sentinel *redis.Client, at *l
 	}
 	slices.Sort(runIDs)
 	at.fingerprint = strings.Join(runIDs, " ")
+
+	// This list only tells which replicas do not count, so the right to it is optional.
+	replicas := redis.NewMapStringStringSliceCmd(ctx, "sentinel", "replicas", at.masterName)
+	if err := sentinel.Process(ctx, replicas); err != nil && !isRefusal(err) {
+		return err
+	}
+	at.census = takeCensus(previous, master.Val(), others.Val(), replicas.Val())
 	return nil
 }
 
-// processIfAllowed sends a command whose result is optional. A refusal is no error, but a missing
-// answer is.
-func processIfAllowed(ctx context.Context, client *redis.Client, cmd redis.Cmder) error {
-	err := client.Process(ctx, cmd)
-	if _, refused := errors.AsType[redis.Error](err); refused {
-		return nil
-	}
-	return err
+// isRefusal reports whether a host has answered with an error, such as a rejected password.
+func isRefusal(err error) bool {
+	_, isReply := errors.AsType[redis.Error](err)
+	return isReply || errors.Is(err, errSentinelRights)
 }
 
 func masterNames(ctx context.Context, sentinel *redis.Client) (names []string, err error) {

@@ -3,6 +3,8 @@ package redis
 import (
 	"testing"
 	"time"
+
+	"highlander/store"
 )
 
 // SetAnswerGrace changes answerGrace until the end of a test, which must not be parallel.
@@ -17,4 +19,10 @@ func SetDrainTime(t *testing.T, d time.Duration) {
 	before := drainTime
 	drainTime = d
 	t.Cleanup(func() { drainTime = before })
+}
+
+// KnownReplicas returns how many replicas a node of Open has counted.
+func KnownReplicas(t *testing.T, node *store.Cluster) int {
+	found, _, _ := node.Store().(*redisStore).source.(*locator).locate(t.Context(), noSearch)
+	return found.servers.replicas
 }

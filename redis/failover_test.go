@@ -286,7 +286,9 @@ func TestSentinelSettings(t *testing.T) {
 	primary, other := startServer(t), startServer(t)
 	open := startSentinel(t, monitor("main", primary))
 	locked := startSentinel(t, "requirepass secret-of-sentinel", monitor("main", primary), monitor("other", other),
-		"user app on >secret +sentinel|get-master-addr-by-name")
+		"user app on >secret +sentinel|get-master-addr-by-name +sentinel|master +sentinel|sentinels",
+		"user noSetting on >secret +sentinel|get-master-addr-by-name +sentinel|sentinels",
+		"user noPeers on >secret +sentinel|get-master-addr-by-name +sentinel|master")
 
 	handOver(t,
 		"redis://app:secret@"+primary.addr()+"/1",
@@ -296,12 +298,14 @@ func TestSentinelSettings(t *testing.T) {
 		"redis+sentinel://app:secret@"+servers.FreeAddr()+","+open.addr()+"/1",
 	)
 	checkErrors(t, map[string]string{
-		"redis://:secret-of-sentinel@" + locked.addr():          `monitors the masters ["main" "other"]; name one with master_name=`,
-		"redis://app:secret@" + locked.addr():                   "cannot list the masters of the Sentinel; name one with master_name=",
-		"redis://" + locked.addr():                              "check the user and the password",
-		"redis+sentinel://" + open.addr() + "/mymaster":         `knows no master "mymaster"; it monitors ["main"]`,
-		"redis+cluster://app:secret@" + open.addr():             "runs in sentinel mode, not in cluster mode",
-		"redis+sentinel://app:secret2@" + open.addr() + "/main": "check the user and the password",
+		"redis://:secret-of-sentinel@" + locked.addr():                 `monitors the masters ["main" "other"]; name one with master_name=`,
+		"redis://app:secret@" + locked.addr():                          "cannot list the masters of the Sentinel; name one with master_name=",
+		"redis+sentinel://noSetting:secret@" + locked.addr() + "/main": "+sentinel|master +sentinel|sentinels",
+		"redis+sentinel://noPeers:secret@" + locked.addr() + "/main":   "+sentinel|master +sentinel|sentinels",
+		"redis://" + locked.addr():                                     "check the user and the password",
+		"redis+sentinel://" + open.addr() + "/mymaster":                `knows no master "mymaster"; it monitors ["main"]`,
+		"redis+cluster://app:secret@" + open.addr():                    "runs in sentinel mode, not in cluster mode",
+		"redis+sentinel://app:secret2@" + open.addr() + "/main":        "check the user and the password",
 	})
 }
 

@@ -1,9 +1,12 @@
 package redis
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/redis/go-redis/v9"
 
 	"highlander/internal/hooks"
 )
@@ -14,11 +17,20 @@ import (
 // netsplit it stays connected for a minute, but its lag grows.
 const maxReplicaLag = 3 * time.Second
 
+// ackTimeout limits how long a write waits for the replicas, if it may not call INFO.
+const ackTimeout = 500 * time.Millisecond
+
+// swap.lua returns these in place of a lag.
+const (
+	lagMissing = -1 // too few replicas are connected
+	lagUnknown = -2 // INFO is not allowed
+)
+
 // sentinelState is what a node knows about the Sentinels of its primary. It is zero without Sentinels.
 type sentinelState struct {
 	downAfter time.Duration // see location.downAfter
-	areSilent bool          // the Sentinels that do not answer can replace the primary by themselves
-	heardAt   time.Time     // when that was last not so
+	replicas  int           // see replicasToSee
+	heardAt   time.Time     // when replicas was last 0
 }
 
 type sentinelTracker struct {
@@ -32,15 +44,27 @@ func (t *sentinelTracker) get() sentinelState {
 	return t.state
 }
 
-// noteSearch records the result of a search. A Sentinel that refuses this node is not cut off from it, so a
-// refusal is no sign of a netsplit.
+// replicasToSee returns how many replicas the primary must have to rule out a fail-over that this node would miss.
+func (s *survey) replicasToSee() int {
+	// A Sentinel that refuses this node is not cut off from it.
+	reached := len(s.votes) + s.refusals
+	switch {
+	case s.mode != sentinelMode || 2*reached >= s.voters:
+		return 0
+	case 2*reached >= s.servers.sentinels:
+		// The silent Sentinels are a majority only with those that are gone. Nothing but a primary without any
+		// replica suggests that they have returned behind a netsplit.
+		return min(1, s.servers.replicas)
+	}
+	return s.servers.replicas
+}
+
+// noteSearch records the result of a search.
 func (t *sentinelTracker) noteSearch(s survey, began time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	silent := s.voters - len(s.votes)
-	t.state.downAfter = s.downAfter
-	t.state.areSilent = s.mode == sentinelMode && 2*silent > s.voters && !s.isRefused && !s.knowsNoReplica
-	if !t.state.areSilent {
+	t.state.downAfter, t.state.replicas = s.downAfter, s.replicasToSee()
+	if t.state.replicas == 0 {
 		t.state.heardAt = began
 	}
 }
@@ -59,7 +83,34 @@ func (t *sentinelTracker) noteAnswers(times []time.Time) {
 type isolation struct {
 	sentinels     sentinelState
 	lacksReplica  bool
-	replicaSeenAt time.Time // only while the Sentinels are silent
+	replicaSeenAt time.Time // when all were last there; only while the Sentinels are silent
+}
+
+// runSwap runs swap.lua, and records whether the primary has the replicas that it needs.
+func (s *redisStore) runSwap(ctx context.Context, primary *pool, sentinels sentinelState, args []any) error {
+	var on interface {
+		redis.Scripter
+		Do(ctx context.Context, args ...any) *redis.Cmd
+	} = primary
+	if client, ok := primary.UniversalClient.(*redis.Client); ok && sentinels.replicas > 0 {
+		conn := client.Conn() // WAIT applies to the writes of its own connection
+		defer func() { _ = conn.Close() }()
+		on = conn
+	}
+
+	lag, err := swapScript.Run(ctx, on, []string{s.hash}, args...).Int64()
+	if err != nil {
+		return err
+	}
+	if lag == lagUnknown {
+		// Unlike INFO, WAIT is not in the category @dangerous. If it fails too, the replicas count as missing.
+		lag = lagMissing
+		if acks, _ := on.Do(ctx, "wait", sentinels.replicas, ackTimeout.Milliseconds()).Int(); acks >= sentinels.replicas {
+			lag = 0
+		}
+	}
+	s.noteReplicaLag(sentinels, time.Duration(lag)*time.Second)
+	return nil
 }
 
 // noteReplicaLag records the result of swap.lua, for a write that began while the Sentinels were in a state.
@@ -68,9 +119,16 @@ func (s *redisStore) noteReplicaLag(sentinels sentinelState, lag time.Duration) 
 	defer s.mu.Unlock()
 	i := &s.isolation
 	i.sentinels, i.lacksReplica = sentinels, lag < 0 || lag > maxReplicaLag
-	if sentinels.areSilent && lag >= 0 {
+	if sentinels.replicas > 0 && lag >= 0 {
 		i.replicaSeenAt = time.Now().Add(-lag - time.Second) // the lag is rounded
 	}
+}
+
+// soughtReplicas returns how many replicas the last successful write has looked for.
+func (s *redisStore) soughtReplicas() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.isolation.sentinels.replicas
 }
 
 // Isolation implements [hooks.Monitored].
@@ -78,7 +136,7 @@ func (s *redisStore) Isolation() hooks.Isolation {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	i := s.isolation
-	if !i.lacksReplica || i.sentinels.downAfter == 0 {
+	if !i.lacksReplica {
 		return hooks.Isolation{}
 	}
 	return hooks.Isolation{

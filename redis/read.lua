@@ -1,17 +1,7 @@
--- Returns the run id of the server, all fields of the hash, and 1 if the server accepts writes
--- without a replica. If INFO is not allowed, the first is "" and the last is 0.
+-- Returns the run id of the server, or "" if INFO is not allowed, and all fields of the hash.
 -- If ARGV names fields, it returns only those, and does not call INFO.
-local run, writesAlone = '', false
 local server = #ARGV == 0 and redis.pcall('info', 'server')
-if type(server) == 'string' then
-	run = string.match(server, 'run_id:(%w+)') or ''
-
-	-- INFO counts the good replicas only if both min-replicas-to-write and min-replicas-max-lag are
-	-- set. CONFIG GET would need a right that also reveals passwords.
-	-- Before version 7, which also added acl_check_cmd, Redis does not apply these settings to scripts.
-	local replication = redis.pcall('info', 'replication')
-	writesAlone = type(replication) == 'string' and not (redis.acl_check_cmd and string.find(replication, 'min_slaves_good_slaves:'))
-end
+local run = type(server) == 'string' and string.match(server, 'run_id:(%w+)') or ''
 
 local fields = #ARGV == 0 and redis.call('hgetall', KEYS[1]) or {}
 for i, field in ipairs(ARGV) do
@@ -26,4 +16,4 @@ for i = 2, #fields, 2 do
 		fields[i] = string.sub(fields[i], 1, maxLen)
 	end
 end
-return {run, fields, writesAlone and 1 or 0}
+return {run, fields}

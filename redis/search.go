@@ -8,8 +8,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/redis/go-redis/v9"
 )
 
 // answerGrace is how long a search waits for the other hosts once it has enough answers.
@@ -18,11 +16,12 @@ var answerGrace = 200 * time.Millisecond
 
 // survey is the result of a search.
 type survey struct {
-	location             // the vote that has won; zero if there is none
-	votes     []location // one for each server that has answered
-	known     []string   // the hosts that have answered or were announced
-	voters    int        // how many Sentinels there are, as far as this node knows
-	isRefused bool       // a host has answered with an error, such as a rejected password
+	location            // the vote that has won; zero if there is none
+	votes    []location // one for each server that has answered
+	known    []string   // the hosts that have answered or were announced
+	voters   int        // how many Sentinels there are, as far as this node knows
+	refusals int        // how many hosts have answered with an error
+	servers  census     // of all votes, or of an earlier search if these know too little
 }
 
 // search asks all known hosts at once, and returns the primary that most of them name: one that
@@ -59,14 +58,14 @@ func (l *locator) search(ctx context.Context, kind searchKind) (survey, error) {
 	ask(l.hosts)
 	ask(l.last.known)
 
-	s := survey{known: l.last.known, voters: max(len(l.hosts), l.last.voters)}
+	s := survey{known: l.last.known, voters: max(len(l.hosts), l.last.voters), servers: l.last.servers}
 	var failure error
 	var grace *time.Timer
 	for received := 0; received < len(asked); received++ {
 		a := <-answers
 		if a.err != nil {
-			if _, isReply := errors.AsType[redis.Error](a.err); isReply {
-				s.isRefused = true
+			if isRefusal(a.err) {
+				s.refusals++
 			}
 
 			// A host that cannot be reached says less about what is wrong than one that refuses.
@@ -110,19 +109,16 @@ func (s *survey) add(vote location) {
 		}
 		return cmp.Or(cmp.Compare(a.epoch, b.epoch), byVotes)
 	})
-
-	// The Sentinels may give this login different rights.
-	for _, v := range s.votes {
-		s.downAfter = cmp.Or(s.downAfter, v.downAfter)
-	}
 }
 
-// updateMembers replaces known and voters by what the votes announce, unless they announce
+// updateMembers replaces known, voters and servers by what the votes announce, unless they announce
 // nothing: a Sentinel that has just started knows no others yet.
 func (s *survey) updateMembers() {
 	var known []string
+	var servers census
 	voters := 0
 	for _, v := range s.votes {
+		servers = servers.union(v.census)
 		if len(v.peers) > 0 {
 			known = append(known, v.peers...)
 			known = append(known, v.informant)
@@ -134,6 +130,10 @@ func (s *survey) updateMembers() {
 		s.known, s.voters = slices.Compact(known), voters
 	}
 	s.voters = max(s.voters, len(s.votes))
+	if known == nil && len(s.votes) < s.voters {
+		servers = servers.union(s.servers)
+	}
+	s.servers = servers
 }
 
 func (s *survey) votesFor(primary string) (n int) {

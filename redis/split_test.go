@@ -10,12 +10,8 @@ import (
 	"testing"
 	"time"
 
-	client "github.com/redis/go-redis/v9"
-
-	"highlander/internal/base/async"
 	"highlander/redis"
 	"highlander/store"
-	"highlander/store/storetest"
 )
 
 // logBuffer collects the log of a node.
@@ -141,61 +137,5 @@ func TestWatchRestartsWhileAllSentinelsAreDown(t *testing.T) {
 	defer cancel()
 	if err := s.Watch(ctx, func(store.Changes) { cancel() }); ctx.Err() == nil {
 		t.Errorf("Watch has not begun: %v", err)
-	}
-}
-
-func TestWarningAboutAnUnfencedPrimary(t *testing.T) {
-	t.Parallel()
-	primary := startServer(t, strings.Fields("--user limited on >secret "+rights+" -info")...)
-	sentinel := startSentinel(t, monitor("main", primary))
-	locked := startSentinel(t, monitor("main", primary), "user app on >secret +sentinel|get-master-addr-by-name +sentinel|masters",
-		"user limited on >secret +sentinel|get-master-addr-by-name +sentinel|masters")
-	as := func(user string, host redisServer) opener {
-		return func(_ string, opts ...store.Option) (*store.Cluster, error) {
-			return redis.Open(patient("redis://"+user+":secret@"+host.addr()), opts...)
-		}
-	}
-	plain := client.NewClient(&client.Options{Addr: primary.addr(), ReadTimeout: patience})
-
-	// A node of the first Sentinel then asks the second too, which does not tell it down-after-milliseconds.
-	await(t, "the Sentinels know each other", func() bool {
-		others, _ := sentinel.try(t, "SENTINEL", "SENTINELS", "main").Slice()
-		return len(others) > 0
-	})
-
-	primary.do(t, "CONFIG", "SET", "min-replicas-to-write", 1)
-	ifIgnored := 0
-	if primary.try(t, "EVAL", "return redis.call('del', 'none')", 0).Err() == nil { // as before Redis 7
-		ifIgnored = 1
-	}
-
-	for name, c := range map[string]struct {
-		open                    opener
-		replicas, lag, warnings int
-	}{
-		"the defaults":     {open: as("app", sentinel), lag: 10},
-		"few rights":       {open: as("app", locked), lag: 10, warnings: 1},
-		"both settings":    {open: as("app", locked), replicas: 1, lag: 3, warnings: ifIgnored},
-		"a lag of zero":    {open: as("app", locked), replicas: 1, warnings: 1},
-		"no right to INFO": {open: as("limited", locked), lag: 10},
-		"no Sentinel":      {open: as("app", primary), lag: 10},
-		"a plain client":   {open: byClient(t, plain), lag: 10},
-	} {
-		t.Run(name, func(t *testing.T) {
-			primary.do(t, "CONFIG", "SET", "min-replicas-to-write", c.replicas)
-			primary.do(t, "CONFIG", "SET", "min-replicas-max-lag", c.lag)
-			log := new(logBuffer)
-			node, err := c.open("highlander", store.WithLogger(async.AtOnce(slog.New(slog.NewTextHandler(log, nil)))))
-			must(t, err)
-			closeLater(t, node)
-
-			for range 3 { // each reconnect asks the Sentinels again, and either may answer first
-				storetest.First(t, node.Store())
-				primary.do(t, "CLIENT", "KILL", "TYPE", "pubsub")
-			}
-			if got := log.count("set min-replicas-to-write"); got != c.warnings {
-				t.Errorf("%d warnings, want %d", got, c.warnings)
-			}
-		})
 	}
 }

@@ -1,13 +1,14 @@
 -- All records are in one hash: KEY has "REVISION VALUE". Its field .n is the number of
 -- the last message that was published, .size the number of fields, and .secret signs the messages.
 --
--- ARGV is the channel; the run id that Watch has seen, or ""; "1" if INFO may be called; "1" to
--- look for a replica; the client's time in microseconds; a secret, in case the hash has none; then
+-- ARGV is the channel; the run id that Watch has seen, or ""; "1" if INFO may be called; how many
+-- replicas to look for; the client's time in microseconds; a secret, in case the hash has none; then
 -- the key, the revision and the value of each record.
 --
--- It returns the smallest lag of a replica in seconds, -1 if there is no replica, or 0 if it has not looked.
+-- It returns the lag in seconds within which that many replicas have reported, -1 if there are fewer replicas,
+-- or -2 if INFO is not allowed.
 local hash, news = KEYS[1], {}
-local channel, run, mayCallInfo, seeksReplica, microseconds = ARGV[1], ARGV[2], ARGV[3] == '1', ARGV[4] == '1', ARGV[5]
+local channel, run, mayCallInfo, replicas, microseconds = ARGV[1], ARGV[2], ARGV[3] == '1', tonumber(ARGV[4]), ARGV[5]
 if mayCallInfo then
 	local info = redis.pcall('info', 'server')
 	local actual = type(info) == 'string' and string.match(info, 'run_id:(%w+)') or ''
@@ -74,12 +75,18 @@ if edited or #news > 0 then
 	redis.call('publish', channel, message .. '\n.signature\n' .. signature)
 end
 
-local replication = mayCallInfo and seeksReplica and redis.pcall('info', 'replication')
-if type(replication) ~= 'string' then
+if replicas == 0 then
 	return 0
 end
-local smallest
-for lag in string.gmatch(replication, ',lag=(%d+)') do
-	smallest = math.min(smallest or math.huge, tonumber(lag))
+local replication = mayCallInfo and redis.pcall('info', 'replication')
+if type(replication) ~= 'string' then
+	-- The caller goes on with WAIT, which proves nothing unless there is a new write to acknowledge.
+	redis.call('hset', hash, '.size', redis.call('hlen', hash))
+	return -2
 end
-return smallest or -1
+local lags = {}
+for lag in string.gmatch(replication, 'state=online,offset=%d+,lag=(%d+)') do
+	lags[#lags + 1] = tonumber(lag)
+end
+table.sort(lags)
+return lags[replicas] or -1

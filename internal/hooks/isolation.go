@@ -10,11 +10,11 @@ type Monitored interface {
 	Isolation() Isolation
 }
 
-// Isolation describes a primary that has accepted this node's last write without a replica, while most of its
-// monitors did not answer. It is zero for any other primary, and if the store cannot tell.
+// Isolation describes a primary that has accepted this node's last write without one of its replicas, while most of its
+// monitors did not answer. A replica that the store cannot see counts as missing. It is zero for any other primary.
 type Isolation struct {
 	FailOverAfter time.Duration // how long the monitors wait for a silent primary before they replace it
 
-	// The times since most monitors, and since any replica, were last known to be there.
+	// The times since most monitors, and since all replicas, were last known to be there.
 	WithoutMonitors, WithoutReplica time.Duration
 }
