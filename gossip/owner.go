@@ -21,7 +21,7 @@ func (cfg Config) wantsPrivacy() bool {
 	return !cfg.hasKeys() && !cfg.Insecure && (cfg.Port == nil || cfg.Port.isReal())
 }
 
-func (cfg Config) isPrivate() bool { return cfg.wantsPrivacy() && sockowner.Works() }
+func (cfg Config) isPrivate() bool { return cfg.wantsPrivacy() && sockowner.Check() == nil }
 
 // admitClient reports whether the user who has opened s may have the stream, and answers if not.
 func (t *transport) admitClient(s *stream) bool {

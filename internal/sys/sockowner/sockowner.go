@@ -2,35 +2,53 @@
 package sockowner
 
 import (
-	"net"
 	"net/netip"
-	"os"
-	"sync"
 	"syscall"
 )
 
+// socket describes the socket to look for.
+type socket struct {
+	protocol uint8
+	local    netip.AddrPort
+	remote   netip.AddrPort // zero for a listener
+}
+
 // OfListener returns the user who accepts TCP connections at addr.
 func OfListener(addr netip.AddrPort) (uid int, err error) {
-	return lookUp(syscall.IPPROTO_TCP, addr, netip.AddrPort{})
+	return ownerOf(socket{protocol: syscall.IPPROTO_TCP, local: addr})
+}
+
+// OfListeners returns the users who accept TCP connections at addrs. It omits the addresses without a listener.
+func OfListeners(addrs []netip.AddrPort) (map[netip.AddrPort]int, error) {
+	sockets := make([]socket, len(addrs))
+	for i, addr := range addrs {
+		sockets[i] = socket{protocol: syscall.IPPROTO_TCP, local: addr}
+	}
+	owners, err := lookUp(sockets)
+	uids := map[netip.AddrPort]int{}
+	for _, s := range sockets {
+		if uid, isOpen := owners[s]; isOpen {
+			uids[s.local] = uid
+		}
+	}
+	return uids, err
 }
 
 // OfClient returns the user who has opened the TCP connection between two addresses.
 func OfClient(from, to netip.AddrPort) (uid int, err error) {
-	return lookUp(syscall.IPPROTO_TCP, from, to)
+	return ownerOf(socket{syscall.IPPROTO_TCP, from, to})
 }
 
 // OfSender returns the user whose UDP socket has sent a packet, if that socket is still open.
 func OfSender(from, to netip.AddrPort) (uid int, err error) {
-	return lookUp(syscall.IPPROTO_UDP, to, from) // for UDP, the kernel looks for the receiver of the reply
+	return ownerOf(socket{syscall.IPPROTO_UDP, from, to})
 }
 
-// Works reports whether this system names the owners of TCP sockets.
-var Works = sync.OnceValue(func() bool {
-	ln, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	if err != nil {
-		return false
+func ownerOf(s socket) (uid int, err error) {
+	owners, err := lookUp([]socket{s})
+	uid, isOpen := owners[s]
+	if err == nil && !isOpen {
+		err = syscall.ENOENT
 	}
-	defer func() { _ = ln.Close() }()
-	uid, err := OfListener(ln.Addr().(*net.TCPAddr).AddrPort())
-	return err == nil && uid == os.Geteuid()
-})
+	return uid, err
+}

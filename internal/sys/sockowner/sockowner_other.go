@@ -2,9 +2,9 @@
 
 package sockowner
 
-import (
-	"errors"
-	"net/netip"
-)
+import "errors"
 
-func lookUp(uint8, netip.AddrPort, netip.AddrPort) (int, error) { return 0, errors.ErrUnsupported }
+// Check returns why the owners of sockets cannot tell this process's user from the other users.
+func Check() error { return errors.ErrUnsupported }
+
+func lookUp([]socket) (map[socket]int, error) { return nil, errors.ErrUnsupported }
