@@ -45,8 +45,10 @@ const (
 // among the processes of this machine: each binds the first free port of
 // 127.0.0.1:7946-7977 and joins the nodes on the others.
 //
-// On Linux, a cluster without keys belongs to one user, and root may send it requests. Each user has a
-// cluster of their own, and Acquire waits while another user's cluster holds the id.
+// A cluster without keys belongs to one user. Each user has a cluster of their own, and Acquire waits while
+// another user's cluster holds the id. On Linux, the kernel names the users, and root may send requests to any
+// cluster. Other systems use the file .highlander.key in the user's home, which is created if it is missing.
+// [Join] fails if it cannot keep other users out.
 type Config struct {
 	// Name is the first part of the node's name; the host name if empty. Nodes
 	// may share it: the second part is random.
@@ -153,7 +155,10 @@ type Config struct {
 
 	missingQuorum error // nil unless the Config is from a URL that needs a quorum for jobs
 
+	userKey []byte // see user_key.go
+
 	// Tests change these.
+	home        string        // the directory of the user key, which Linux then uses too
 	peerTimeout time.Duration // coordinator.PeerTimeout
 	aloneAfter  time.Duration // the constant of that name
 }
@@ -188,6 +193,9 @@ func (cfg Config) withDefaults() (Config, error) {
 	}
 	if cfg.local || len(cfg.Join) == 0 && strings.HasSuffix(cfg.Bind, ":0") { // no other node can know a port that the system has just chosen
 		cfg.aloneAfter = -1
+	}
+	if cfg, err = cfg.withPrivacy(); err != nil {
+		return cfg, fmt.Errorf("gossip: %w", err)
 	}
 	return cfg, nil
 }

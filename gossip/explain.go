@@ -19,7 +19,7 @@ func (a *agent) pause() highlander.Pause {
 	host, cfg, s := nodename.Host(a.c.name), a.c.cfg, a.state()
 	switch wait := a.node.Wait(); {
 	case !s.running && a.c.incompatible.recent() != nil:
-		return highlander.Pause{Cause: host + " waits until a node of an incompatible release is gone"}
+		return highlander.Pause{Cause: host + " waits until an incompatible node is gone"}
 	case !s.running && s.seen < cfg.Expect:
 		return highlander.Pause{Cause: fmt.Sprintf("%s waits for other %s: it has found %d of the %d that it expects", host, cfg.counted(), coordinator.CountHosts(s.members), cfg.Expect)}
 	case !s.running:

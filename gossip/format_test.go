@@ -66,7 +66,7 @@ func TestJoinWaitsForAnIncompatibleNode(t *testing.T) {
 	for name, greeting := range incompatibleGreetings {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t)
+			w := newPlainWorld(t)
 			addr, _ := answerWith(t, greeting.line)
 			ctx, cancel := context.WithCancel(t.Context())
 			ended := make(chan error, 1)
@@ -90,7 +90,7 @@ func TestJoinWaitsForAnIncompatibleNode(t *testing.T) {
 
 func TestJoinReturnsWhenTheIncompatibleNodeIsGone(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newPlainWorld(t)
 	addr, stop := answerWith(t, incompatibleGreetings["newer format"].line)
 	ended := make(chan error, 1)
 	go func() {
@@ -118,7 +118,7 @@ func TestIncompatibleGreetingIsRefusedWithTheReason(t *testing.T) {
 	for name, greeting := range incompatibleGreetings {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t)
+			w := newPlainWorld(t)
 			node := w.join("a")
 			l := acquire(t, node, "id")
 			for len(w.logged("refused a process")) == 0 { // the first refusals are not logged
@@ -156,7 +156,7 @@ func exchange(t *testing.T, node *gossip.Cluster, line string) string {
 
 func TestGreetingWithoutAFormatOrWithAddedFieldsIsAccepted(t *testing.T) {
 	t.Parallel()
-	node := newWorld(t).join("a")
+	node := newPlainWorld(t).join("a")
 	for _, more := range []string{``, `"Format":1,"Priority":7,`} {
 		answer := exchange(t, node, `{"For":"reach",`+more+`"Label":"highlander","From":{"Name":"b#0123456789abcdef","Born":1}}`)
 		if !strings.Contains(answer, `"Refused":""`) || !strings.Contains(answer, `"Format":1`) {

@@ -112,6 +112,13 @@ func newWorld(t testing.TB) *world {
 	return w
 }
 
+// newPlainWorld returns a world whose nodes admit all users, and so do not use the user key on any system.
+func newPlainWorld(t testing.TB) *world {
+	w := newWorld(t)
+	w.config.Insecure = true
+	return w
+}
+
 // detectingPatience is the Config.Patience of a detecting world. A starved node takes that long to
 // give up a silent one, and a step may include that twice: for the coordinator and for its successor.
 const detectingPatience = 10 * time.Second

@@ -56,7 +56,7 @@ func TestManyNodesRunOneChild(t *testing.T) {
 	if suite.Race {
 		count = 15
 	}
-	w := newWorld(t)
+	w := newPlainWorld(t) // under gVisor, finding the owners of so many sockets doubles the time
 	s := newRecorder(t)
 	first := w.join("n00")
 	s.wrap(first)
@@ -199,7 +199,7 @@ func TestNodeWithAnotherKeyStaysOutside(t *testing.T) {
 	for name, keys := range map[string]struct{ inside, outside [][]byte }{"another": {one, other}, "none": {one, nil}, "a key where there is none": {nil, one}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t)
+			w := newPlainWorld(t)
 			w.config.Keys = keys.inside
 			inside := w.join("inside")
 			w.config.Keys = keys.outside

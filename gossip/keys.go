@@ -48,6 +48,9 @@ type keys struct {
 func newKeys(ctx context.Context, cfg Config, log *slog.Logger) (*keys, error) {
 	k := &keys{path: cfg.KeyFile, log: log, streams: ctx, expire: func() {}}
 	list := cfg.Keys
+	if cfg.userKey != nil {
+		list = [][]byte{cfg.userKey}
+	}
 	if k.path != "" {
 		var err error
 		if list, err = readKeyFile(k.path); err != nil {
@@ -57,6 +60,9 @@ func newKeys(ctx context.Context, cfg Config, log *slog.Logger) (*keys, error) {
 	k.use(list)
 	return k, nil
 }
+
+// noKeys returns the keys of a process that encrypts nothing.
+func noKeys(ctx context.Context) *keys { return &keys{streams: ctx, valid: ctx} }
 
 // current returns the TLS configuration for both ends of a stream, nil if streams are not
 // encrypted, and a context that ends when the stream has to be closed.

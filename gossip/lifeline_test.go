@@ -19,7 +19,7 @@ import (
 const lifelineIsOpen = "the lifeline is open" // each end logs it
 
 func newQuorumWorld(t *testing.T) *world {
-	w := newWorld(t)
+	w := newPlainWorld(t) // lifelineSpy reads the greetings
 	w.log, w.text = logTo(t, slog.LevelDebug)
 	w.config.Quorum = 2
 	return w

@@ -2,17 +2,13 @@ package gossip
 
 import (
 	"log/slog"
-	"os"
 
 	"highlander/internal/sys/container"
 )
 
-// logLimits logs if the cluster cannot keep other users out, and if it cannot find nodes elsewhere. Containers
-// usually have a loopback interface each, so without Bind and Join every replica would run the child.
+// logLimits logs if the cluster cannot find nodes elsewhere. Containers usually have a loopback interface each,
+// so without Bind and Join every replica would run the child.
 func (cfg Config) logLimits(log *slog.Logger) {
-	if cfg.wantsPrivacy() && !cfg.isPrivate() && os.Geteuid() == 0 {
-		log.Warn("this system does not name the owners of sockets, so any user of the host can control root's work", "remedy", "set "+KeyEnv)
-	}
 	switch {
 	case !cfg.local:
 	case container.Inside():

@@ -122,7 +122,7 @@ func (l *clusterLease) yieldsToOtherUser(ctx context.Context) bool {
 
 // lookForOtherUsers notes whether another user listens at an address of the cluster.
 func (c *Cluster) lookForOtherUsers() {
-	if c.transport.isPrivate && len(c.cfg.otherUsers()) > 0 {
+	if c.transport.isPrivate && !c.hasMetOtherUser.Load() && len(c.otherUsers()) > 0 {
 		c.hasMetOtherUser.Store(true)
 	}
 }
@@ -133,13 +133,13 @@ func (c *Cluster) otherHolder(ctx context.Context, id string, within time.Durati
 	if !c.hasMetOtherUser.Load() || hooks.IsHidden(id) || c.ctx.Err() != nil {
 		return ""
 	}
-	others := c.cfg.otherUsers()
+	others := c.otherUsers()
 	holders := make(chan string, len(others))
 	var asking sync.WaitGroup
-	for addr, uid := range others {
+	for addr, user := range others {
 		asking.Go(func() {
 			if c.isHeldAt(ctx, addr, id, within) {
-				holders <- fmt.Sprintf("uid %d", uid)
+				holders <- user
 			}
 		})
 	}
@@ -165,32 +165,73 @@ func (c *Cluster) isHeldAt(ctx context.Context, addr, id string, within time.Dur
 	}
 }
 
-// otherUsers returns the addresses of the cluster at which another user of this host listens, with that user.
-// cfg has its defaults.
-func (cfg Config) otherUsers() map[string]int {
-	owners := map[string]int{}
+// survey is the result of a look at the cluster's ports.
+type survey struct {
+	mu      sync.Mutex
+	begunAt time.Time
+	users   map[string]string
+}
+
+// otherUsers returns the addresses of the cluster at which another user of this host listens, with a name for that
+// user. A survey can take milliseconds, so the calls that arrive during one share the next.
+func (c *Cluster) otherUsers() map[string]string {
+	calledAt, s := time.Now(), &c.lastSurvey
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.begunAt.After(calledAt) {
+		return s.users
+	}
+
+	s.begunAt, s.users = time.Now(), map[string]string{}
+	if c.cfg.userKey != nil {
+		for _, addr := range c.listenersWithoutUserKey() {
+			s.users[addr] = "uid unknown"
+		}
+		return s.users
+	}
+	for addr, uid := range c.cfg.listenersOfOtherUsers() {
+		s.users[addr] = fmt.Sprintf("uid %d", uid)
+	}
+	return s.users
+}
+
+// listenersOfOtherUsers returns the addresses of the cluster whose listener the kernel attributes to another user,
+// with that user. cfg has its defaults.
+func (cfg Config) listenersOfOtherUsers() map[string]int {
+	uids, _ := sockowner.OfListeners(cfg.possibleAddrs()) // after an error, it is empty
+	others := map[string]int{}
+	for addr, uid := range uids {
+		if uid != os.Geteuid() {
+			others[addr.String()] = uid
+		}
+	}
+	return others
+}
+
+// possibleAddrs returns the addresses at which this host may have nodes of the cluster. cfg has its defaults.
+func (cfg Config) possibleAddrs() (addrs []netip.AddrPort) {
 	for _, first := range append(slices.Clip(cfg.Join), cfg.Bind) {
 		for _, text := range cfg.portRange(first) {
 			addr, err := netip.ParseAddrPort(text)
 			if err != nil { // a name such as localhost
 				addr = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), uint16(portOf(text)))
 			}
-			if uid, err := sockowner.OfListener(addr); err == nil && uid != os.Geteuid() {
-				owners[addr.String()] = uid
+			if addr.Port() != 0 && !slices.Contains(addrs, addr) {
+				addrs = append(addrs, addr)
 			}
 		}
 	}
-	return owners
+	return addrs
 }
 
 // checkNotShared returns an error if this user's nodes are in one cluster with another user's, which
 // Config.Insecure allows. This node would reach only some of its members, and they would keep waiting for it.
 func (c *Cluster) checkNotShared(ctx context.Context) error {
-	if !c.hasMetOtherUser.Load() {
+	if !c.hasMetOtherUser.Load() || c.cfg.userKey != nil { // no shared cluster has the user key
 		return nil
 	}
 	own, _ := askSeeds(ctx, c.cfg, nil, question{ID: "any", Members: true}) // after an error, it has no members
-	others := c.cfg.otherUsers()
+	others := c.cfg.listenersOfOtherUsers()
 	for _, member := range own.Members {
 		if uid, isOther := others[member.Addr]; isOther {
 			return fmt.Errorf("gossip: this user's nodes share their cluster with uid %d; stop all of this user's nodes first, or add insecure=true to the URL", uid)

@@ -149,3 +149,21 @@ func TestOpenPortBeyondLoopbackNeedsAKey(t *testing.T) {
 		t.Errorf("the error names no field: %v", err)
 	}
 }
+
+// unlistedConn seems to lead to a port that has no listener.
+type unlistedConn struct{ net.Conn }
+
+func (unlistedConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)} }
+
+// A sandbox on the host's network lists only its own sockets.
+func TestNodeWaitsForANodeWhoseUserIsUnknown(t *testing.T) {
+	t.Parallel()
+	port, err := Listen("127.0.0.1:0")
+	suite.Must(t, err)
+	dial := port.Dial
+	port.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := dial(ctx, network, addr)
+		return unlistedConn{conn}, err
+	}
+	expectWait(t, Config{Port: port}, joinAt(t, Config{}), "does not name the user of the node")
+}

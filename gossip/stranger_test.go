@@ -33,7 +33,7 @@ func greetAs(t *testing.T, node *gossip.Cluster, greeting string) {
 // A node visits whoever wants to join it, and says for whom it looks. A stranger could have
 // it send a command to a server that trusts the host of the node.
 func TestStrangerCannotHaveANodeSendLines(t *testing.T) {
-	w := newWorld(t)
+	w := newPlainWorld(t)
 	node := w.join("a")
 	server, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -47,7 +47,7 @@ func TestStrangerCannotHaveANodeSendLines(t *testing.T) {
 }
 
 func TestStrangerCannotChangeTheAddressOfANode(t *testing.T) {
-	w := newWorld(t)
+	w := newPlainWorld(t)
 	node := w.join("a")
 	greetAs(t, node, fmt.Sprintf(`{"For":"check","Label":"highlander","From":{"Name":%q,"Born":1,"Addr":"10.9.9.9:9"}}`, node.Node()))
 	w.join("b", node)
@@ -83,7 +83,7 @@ func TestTooManySilentStreamsAreClosed(t *testing.T) {
 // A node without configuration visits all ports that others may have. A server that reads
 // lines must not keep it waiting.
 func TestFirstWordsToANodeAreALine(t *testing.T) {
-	w := newWorld(t)
+	w := newPlainWorld(t)
 	server, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

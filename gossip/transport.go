@@ -121,13 +121,16 @@ type transport struct {
 	introduce func(net.Conn, greeting) greeting // adds the fields that describe this end
 	serve     func(*stream)                     // answers a greeting, and closes the stream in the end
 	serving   sync.WaitGroup
-	isPrivate bool // see owner.go
+
+	isPrivate  bool // see owner.go
+	hasUserKey bool // see user_key.go
 
 	// For incoming streams.
+	label        string
 	patience     time.Duration        // either end of a handshake may be slow
 	refuse       func(*stream, error) // answers a greeting that cannot be understood
 	acceptError  func(error)
-	noteStranger func() // a client was not this process's user, or has gone before that was known
+	noteStranger func() // a client that has greeted is not known to be this process's user
 
 	handshakes handshakes
 
@@ -233,7 +236,11 @@ func (t *transport) handshake(within time.Duration, conn net.Conn, g greeting) (
 		_ = conn.Close()
 		return nil, err
 	}
-	s := t.newStream(conn, tls.Client)
+	end := tls.Client
+	if t.hasUserKey && !addrPortOf(conn.RemoteAddr()).Addr().IsLoopback() { // no other host has that key
+		end = nil
+	}
+	s := t.newStream(conn, end)
 	s.isRelayed = g.Relayed
 	s.SetDeadline(time.Now().Add(within))
 	err := s.greet(t.introduce(conn, g))
@@ -253,6 +260,8 @@ func (t *transport) handshake(within time.Duration, conn net.Conn, g greeting) (
 		err = errEnded
 	case s.peer.Refused != "":
 		err = &refusedError{s.peer.Refused}
+	case s.peer.UnknownUser:
+		err = &incompatibleError{isPlain: true, cause: errUnknownUser, label: s.peer.Label}
 	case s.peer.From.Name == "":
 		err = &incompatibleError{release: s.peer.Release, cause: errors.New("its greeting names no node"), label: s.peer.Label, foreign: s.peer.Label == ""}
 	default:
@@ -282,10 +291,23 @@ func (t *transport) accept() {
 	}
 }
 
+// newIncomingStream returns conn as a stream. With the user key, it waits for the first byte, because other
+// users send their questions without encryption.
+func (t *transport) newIncomingStream(conn net.Conn) *stream {
+	if !t.hasUserKey {
+		return t.newStream(conn, tls.Server)
+	}
+	plain := t.newStream(conn, nil)
+	if first, err := plain.reader.Peek(1); err != nil || first[0] != tlsHandshake {
+		return plain
+	}
+	return t.newStream(plain, tls.Server)
+}
+
 // take waits for the greeting on an incoming connection, and serves the stream.
 func (t *transport) take(conn net.Conn, within time.Duration) {
-	s := t.newStream(conn, tls.Server)
-	s.SetDeadline(time.Now().Add(within))
+	_ = conn.SetDeadline(time.Now().Add(within))
+	s := t.newIncomingStream(conn)
 	err := s.readGreeting()
 	t.handshakes.finish(conn)
 	if !t.admitClient(s) {

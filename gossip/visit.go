@@ -126,6 +126,7 @@ func (s *search) visitAddr(addr, name string) result {
 		return result{kind: found}
 	}
 	answer, err := s.c.greet(s.c.visitTimeout(), addr, greeting{For: forJoining})
+	err = s.c.checkRival(addr, err)
 	s.c.incompatible.note(err)
 	switch {
 	case errors.As(err, new(*refusedError)), errors.As(err, new(*incompatibleError)), lacksDescriptors(err):

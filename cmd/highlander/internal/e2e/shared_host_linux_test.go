@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -148,6 +149,68 @@ func TestClusterWithoutAKeyBelongsToOneUser(t *testing.T) {
 		t.Error("the woken holder has started a second child")
 	}
 	startAs(t, stranger, "status").stdout.next("shop: no holder")
+}
+
+// withoutNetlink runs the process as the given user, in a sandbox without netlink.
+func (p *process) withoutNetlink(uid int) *process {
+	must(p.t, os.Chmod(binaryDir, 0o755))
+	p.cmd.Dir, p.cmd.Env = "/", append(p.cmd.Env, roleEnv+"=no-netlink")
+	return p.under(os.Args[0], "/usr/bin/env", "setpriv", "--reuid", strconv.Itoa(uid))
+}
+
+func TestClusterBelongsToOneUserWithoutNetlink(t *testing.T) {
+	t.Parallel()
+	suite.IsolateNetwork(t)
+	const owner, stranger, local = 4242, 4243, "gossip://?patience=1m"
+	serve := []string{"serve", "--id", "shop", "--cluster", local, "--", "sleep", "600"}
+	holder := prepare(t, serve...).withoutNetlink(owner)
+	holder.start()
+	holder.stderr.next("command started")
+	startAs(t, owner, "status").stdout.next("shop")
+
+	status := startAs(t, stranger, "status", "--cluster", local+"&insecure=true") // only the node can refuse
+	status.stderr.next("belongs to another user")
+	status.exits(1)
+
+	standby := prepare(t, serve...).withoutNetlink(stranger)
+	standby.start()
+	standby.stderr.next("another user of this host holds the id", "uid 4242")
+	holder.signal(syscall.SIGTERM)
+	standby.stderr.next("command started")
+}
+
+func TestNodeWithoutAKeyIsRefusedOnlyIfNothingNamesTheUsers(t *testing.T) {
+	t.Parallel()
+	suite.Need(t, "user-namespace", exec.CommandContext(t.Context(), "unshare", "--user", "--net", "true").Run())
+	needRootForUsers(t)
+	const withLoopback = `--net --keep-caps sh -c 'ip link set lo up; exec "$@"' sh`
+	for name, c := range map[string]struct{ wrapper, refusal string }{
+		"nobody on the host":                {wrapper: "setpriv --reuid 65534"},
+		"nobody in a rootless container":    {wrapper: "unshare --map-user 65534 " + withLoopback},
+		"another uid on the host's network": {wrapper: "unshare --map-user 1000"},
+		"nobody on the host's network":      {wrapper: "unshare --map-user 65534", refusal: "uid 65534 also stands for the other users"},
+		"no netlink and no /proc/self/net": {
+			wrapper: `unshare --mount sh -c 'mount -t tmpfs none /proc/$$/net; exec "$@"' sh`, refusal: "does not name the owners of sockets",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			run := func(env ...string) *process {
+				p := prepareNode(t, patientAlone, "true").inShell("exec " + c.wrapper + ` "$@"`).withoutNetlink(0)
+				p.cmd.Env = append(p.cmd.Env, env...)
+				p.start()
+				return p
+			}
+			if c.refusal == "" {
+				run().exits(0)
+				return
+			}
+			p := run()
+			p.stderr.next(c.refusal, "set HIGHLANDER_KEY")
+			p.exits(1)
+			run("HIGHLANDER_KEY=" + strings.Repeat("ab", 16)).exits(0)
+		})
+	}
 }
 
 func TestInputOfAJobIsInNoCommandLineOrEnvironment(t *testing.T) {

@@ -17,16 +17,19 @@ import (
 	"highlander/internal/test/suite"
 )
 
-func init() { roles["no-subreaper"] = execWithoutSubreaper }
+func init() {
+	roles["no-subreaper"] = func() { execWithout(unix.SYS_PRCTL, unix.PR_SET_CHILD_SUBREAPER) } // as under QEMU
+	roles["no-netlink"] = func() { execWithout(unix.SYS_SOCKET, unix.AF_NETLINK) }              // as under RestrictAddressFamilies=
+}
 
-// execWithoutSubreaper executes its arguments, and refuses them to become a subreaper, as QEMU does.
-func execWithoutSubreaper() {
+// execWithout executes the process's arguments, and refuses them a system call with the given first argument.
+func execWithout(call, argument uint32) {
 	const number, firstArgument = 0, 16 // offsets in struct seccomp_data
 	filter := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: number},
-		{Code: unix.BPF_JMP | unix.BPF_JEQ, K: unix.SYS_PRCTL, Jf: 3},
+		{Code: unix.BPF_JMP | unix.BPF_JEQ, K: call, Jf: 3},
 		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: firstArgument},
-		{Code: unix.BPF_JMP | unix.BPF_JEQ, K: unix.PR_SET_CHILD_SUBREAPER, Jf: 1},
+		{Code: unix.BPF_JMP | unix.BPF_JEQ, K: argument, Jf: 1},
 		{Code: unix.BPF_RET, K: unix.SECCOMP_RET_ERRNO | uint32(unix.EINVAL)},
 		{Code: unix.BPF_RET, K: unix.SECCOMP_RET_ALLOW},
 	}
