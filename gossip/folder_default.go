@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -42,6 +44,7 @@ type defaultFolder struct {
 	exists bool
 
 	isUsedFromStart bool
+	lastUsed        time.Time     // when an earlier process last wrote the folder that this node has read at its start
 	needed          chan struct{} // has room for one
 
 	ready     chan struct{} // closed when loads and saves may begin
@@ -80,6 +83,20 @@ func findDefaultFolder(cfg Config) *defaultFolder {
 
 // isDeferred reports whether the node has started without looking into the folder.
 func (d *defaultFolder) isDeferred() bool { return d != nil && !d.isUsedFromStart }
+
+// noteContent takes in the state that the node has read at its start.
+//
+// On gossip://, it drops the wait for the folders of other programs (rule Folder wait). All processes of a program share
+// their folder there, so it has each of their saves, and the other programs may never start again.
+func (d *defaultFolder) noteContent(state *coordinator.NodeState, isLocal bool) {
+	d.lastUsed = time.Unix(0, state.Clock)
+	if isLocal {
+		name := filepath.Base(d.place.Path)
+		state.Others = slices.DeleteFunc(state.Others, func(other coordinator.FolderRef) bool {
+			return !strings.HasSuffix(name, strings.TrimPrefix(filepath.Base(other.Path), "...")) // a long path is cut
+		})
+	}
+}
 
 func (d *defaultFolder) need() {
 	select {
@@ -200,13 +217,18 @@ func mayBeOutdated(storage statehome.Storage, quorum int) bool {
 
 // upSince returns since when the jobs have been in this cluster without a break. Each node passes that time on in its
 // hint, so that it outlasts a rolling deploy. Without a quorum, nodes with other work say nothing about these jobs.
+//
+// For a Go program, a node also counts if it has been running since before the program stopped. It has the records in
+// its memory, from which the program would catch up even without a folder.
 func (d *defaultFolder) upSince(members []highlander.Member, quorum int) time.Time {
 	earliest := d.began
 	for _, m := range members {
 		hint := hooks.ParseHint(m.Hint)
 		hasSameID := hint.Work.IDSum == hooks.IDSum(d.owner.ID)
 		isSameProgram := d.owner.ID == "" && hint.Work.IDSum == "" && !hint.UpSince.IsZero() && !hooks.AreRivals(hint.Program, hooks.MainModule())
-		if since := cmp.Or(hint.UpSince, m.Since); (hasSameID || isSameProgram || quorum > 1) && !since.IsZero() && since.Before(earliest) {
+		hasStayed := !d.owner.HasJobs && m.Since.Before(d.lastUsed)
+		counts := hasSameID || isSameProgram || hasStayed || quorum > 1
+		if since := cmp.Or(hint.UpSince, m.Since); counts && !since.IsZero() && since.Before(earliest) {
 			earliest = since
 		}
 	}

@@ -1,10 +1,12 @@
 package gossip
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"highlander"
+	"highlander/gossip/internal/coordinator"
 	"highlander/internal/connect/statehome"
 	"highlander/internal/hooks"
 )
@@ -32,6 +34,36 @@ func TestJobsCatchUpFromWhenTheyCameIntoTheCluster(t *testing.T) {
 		d := defaultFolder{owner: statehome.Owner{ID: test.id}, began: began}
 		if got := d.upSince([]highlander.Member{{Since: hour, Hint: test.other.String()}}, test.quorum); !got.Equal(test.want) {
 			t.Errorf("beside %s: %v, want %v", name, got, test.want)
+		}
+	}
+}
+
+func TestGoProgramCatchesUpBesideAnyNodeThatHasStayedUp(t *testing.T) {
+	began := time.UnixMilli(1_800_000_000_000)
+	stopped := began.Add(-time.Minute)
+	for name, test := range map[string]struct {
+		isCommand bool
+		since     time.Time
+		counts    bool
+	}{
+		"it has stayed":        {since: stopped.Add(-time.Second), counts: true},
+		"it has started since": {since: stopped.Add(time.Second)},
+		"beside a crontab":     {since: stopped.Add(-time.Second), isCommand: true},
+	} {
+		d := defaultFolder{owner: statehome.Owner{HasJobs: test.isCommand}, began: began}
+		d.noteContent(&coordinator.NodeState{Clock: stopped.UnixNano()}, false)
+		if got := d.upSince([]highlander.Member{{Since: test.since}}, 0); got.Equal(test.since) != test.counts {
+			t.Errorf("%s: the jobs catch up from %v", name, got)
+		}
+	}
+}
+
+func TestOnOneHostADefaultFolderAwaitsOnlyThoseOfItsProgram(t *testing.T) {
+	others := []coordinator.FolderRef{{Path: "/b/highlander-shop"}, {Path: "...er-shop"}, {Path: "/a/highlander-mail"}, {Path: "/state"}}
+	for isLocal, want := range map[bool]int{true: 2, false: 4} {
+		d, state := defaultFolder{place: statehome.Folder{Path: "/a/highlander-shop"}}, coordinator.NodeState{Others: slices.Clone(others)}
+		if d.noteContent(&state, isLocal); !slices.Equal(state.Others, others[:want]) {
+			t.Errorf("on gossip:// (%t), the node waits for %v", isLocal, state.Others)
 		}
 	}
 }
