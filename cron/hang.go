@@ -48,12 +48,12 @@ func (h *holder) reportHangs(ctx context.Context) {
 			continue
 		}
 		a, end := c.attempt, h.endOfHang(c)
-		hang = fmt.Errorf("the run for %s hangs (%s); restart this process", h.format(c.Tick), end.cause)
+		hang = fmt.Errorf("the run for %s hangs (%s); kill and restart this process", h.format(c.Tick), end.cause)
 		if a.hangOutcome != "" {
 			continue
 		}
 
-		h.log.Error("run does not return; restart this process", "tick", h.format(c.Tick), "error", end.cause)
+		h.log.Error("run does not return; kill and restart this process", "tick", h.format(c.Tick), "error", end.cause)
 		run := a.run
 		run.setEnd(end)
 		h.recorded = append(h.recorded, h.resultOf(run))

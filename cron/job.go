@@ -122,7 +122,7 @@ type Job struct {
 	// A result is not repeated, so there is no call if the holder dies or loses its server just as
 	// it saves the result. An interrupted run can get a second result, if its node later reports how
 	// the run really ended. A run that hangs (see Shutdown) is reported at once, and gets a second result
-	// only if it is retried.
+	// if it is retried, or as interrupted if its process is killed.
 	OnResult func(Result)
 
 	// Logger receives the log records about ticks and runs; slog.Default if nil. It also receives

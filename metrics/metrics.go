@@ -71,7 +71,7 @@ var singletonFamilies = families[singletonStatus]{
 		func(s singletonStatus) (float64, bool) { return float64(s.Checks), true }},
 	{counter, "unhealthy_total", "How often the child became unhealthy on this node.",
 		func(s singletonStatus) (float64, bool) { return float64(s.Unhealthy), true }},
-	{gauge, "hung", "1 if the child is unhealthy and has not stopped in time, else 0.",
+	{gauge, "hung", "1 if an unhealthy child, or a run that was stopped, has not returned in time, else 0.",
 		func(s singletonStatus) (float64, bool) { return oneIf(s.Hung), true }},
 	{gauge, "backing_off", "1 if this node pauses after failures of the child, else 0.",
 		func(s singletonStatus) (float64, bool) { return oneIf(s.State == highlander.BackingOff), true }},

@@ -35,7 +35,7 @@ func describeStatus(st highlander.Status) string {
 
 	text := fmt.Sprintf("%s is %v here, and %s", st.ID, st.State, holder)
 	if st.Hung {
-		text += "\nthe child is unhealthy and does not stop"
+		text += "\nan unhealthy child, or a run that was stopped, does not return"
 	}
 	return text
 }
