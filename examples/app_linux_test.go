@@ -2,6 +2,7 @@ package examples
 
 import (
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
@@ -13,16 +14,14 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/internal/test/servers"
+	"highlander/internal/test/suite"
 )
 
 // The service of docs/go/trees.md does what that page says of it.
 func TestAppHandsItsWorkerAndJobOver(t *testing.T) {
 	servers.Need(t, "postgres")
 	t.Parallel()
-	binary := filepath.Join(t.TempDir(), "app")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", binary, "./app").CombinedOutput(); err != nil {
-		t.Fatalf("build the example: %v\n%s", err, out)
-	}
+	binary := buildApp(t)
 	server, err := servers.StartPostgres()
 	must(t, err)
 	t.Cleanup(func() { must(t, server.Close()) })
@@ -44,6 +43,41 @@ func TestAppHandsItsWorkerAndJobOver(t *testing.T) {
 	second.stop(t)
 }
 
+// Only a real program has a default state folder. The second start has another executable, as a new release may.
+func TestAppKeepsAPauseAcrossARestartWithoutAServer(t *testing.T) {
+	suite.NeedCI(t)
+	t.Parallel()
+	binary, addr, home := buildApp(t), servers.FreeAddr(), "XDG_STATE_HOME="+t.TempDir()
+	runtime.LockOSThread() // the replicas end with the thread that starts them
+	withReplica := func(binary string, request func(*cron.Client) error) {
+		a := startApp(t, binary, "gossip://"+addr+"?expect=1", home)
+		operator, err := highlander.Open(t.Context(), "gossip://"+servers.FreeAddr()+"?expect=2&join="+addr)
+		must(t, err)
+		eventually(t, func() error { return request(cron.NewClient(operator)) })
+		must(t, operator.Close())
+		a.end(t, syscall.SIGKILL)
+	}
+
+	withReplica(binary, func(c *cron.Client) error { return c.Pause(t.Context(), "report") })
+	must(t, os.Rename(binary, binary+"-2"))
+	withReplica(binary+"-2", func(c *cron.Client) error {
+		status, err := c.Status(t.Context(), "report")
+		if err == nil && !status.Paused {
+			t.Error("the restart has resumed the job")
+		}
+		return err
+	})
+}
+
+func buildApp(t *testing.T) (binary string) {
+	t.Helper()
+	binary = filepath.Join(t.TempDir(), "app")
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", binary, "./app").CombinedOutput(); err != nil {
+		t.Fatalf("build the example: %v\n%s", err, out)
+	}
+	return binary
+}
+
 // app is a replica of the example of that name.
 type app struct {
 	*process
@@ -52,10 +86,10 @@ type app struct {
 }
 
 // startApp returns when the replica passes its probes.
-func startApp(t *testing.T, binary, clusterURL string) *app {
+func startApp(t *testing.T, binary, clusterURL string, env ...string) *app {
 	t.Helper()
 	a := &app{addr: servers.FreeAddr(), lines: make(chan string, 1000)}
-	a.process = start(t, func(line string) { a.lines <- line }, "HIGHLANDER_CLUSTER="+clusterURL, binary, "-addr", a.addr)
+	a.process = start(t, func(line string) { a.lines <- line }, "HIGHLANDER_CLUSTER="+clusterURL, "env", append(env, binary, "-addr", a.addr)...)
 	a.awaitPage(t, "/readyz", "")
 	a.awaitPage(t, "/healthz", "")
 	return a
