@@ -21,6 +21,8 @@ type census struct {
 	replicas int
 
 	gone []string // the names of the replicas that are gone, sorted
+
+	isCutOff bool // the informant is not in contact with most Sentinels
 }
 
 // goneFactor times down-after-milliseconds is the longest time for which a replica may have been without its
@@ -45,7 +47,7 @@ func takeCensus(previous census, master entry, peers, replicas []entry) census {
 	sinceContact := silences[len(peers)/2] // with at least half of the Sentinels
 	goneAfter := sinceContact + goneFactor*milliseconds(master["down-after-milliseconds"])
 
-	var c census
+	c := census{isCutOff: len(peers) == 0 || sinceContact > maxReplicaLag} // Sentinels ping each other every second too
 	for _, s := range silences {
 		if s <= goneAfter {
 			c.sentinels++
@@ -74,11 +76,11 @@ func takeCensus(previous census, master entry, peers, replicas []entry) census {
 func (c census) union(other census) census {
 	gone := slices.Concat(c.gone, other.gone)
 	slices.Sort(gone)
-	return census{sentinels: max(c.sentinels, other.sentinels), replicas: max(c.replicas, other.replicas), gone: slices.Compact(gone)}
+	return census{max(c.sentinels, other.sentinels), max(c.replicas, other.replicas), slices.Compact(gone), c.isCutOff || other.isCutOff}
 }
 
 func (c census) equal(other census) bool {
-	return c.sentinels == other.sentinels && c.replicas == other.replicas && slices.Equal(c.gone, other.gone)
+	return c.sentinels == other.sentinels && c.replicas == other.replicas && c.isCutOff == other.isCutOff && slices.Equal(c.gone, other.gone)
 }
 
 // milliseconds parses a number of milliseconds, or returns 0.

@@ -20,9 +20,14 @@ func TestReplicasToSee(t *testing.T) {
 		peers, replicas []entry // as the informant lists them
 		unlisted        int     // replicas
 		reached, want   int
+
+		isBehindBalancer bool
 	}{
 		"one Sentinel restarts":                  {peers: silent(live, recent), replicas: silent(live, recent), reached: 2},
 		"a netsplit":                             {peers: silent(recent, recent), replicas: silent(live, recent), reached: 1, want: 2},
+		"a netsplit that has just begun":         {peers: silent(live, live), replicas: silent(live, live), reached: 1, want: 2},
+		"a load balancer":                        {peers: silent(live, live), replicas: silent(live, recent), reached: 1, want: 1, isBehindBalancer: true},
+		"a netsplit behind a load balancer":      {peers: silent(recent, recent), replicas: silent(live, recent), reached: 1, want: 2, isBehindBalancer: true},
 		"a long netsplit":                        {peers: silent(hour, hour), replicas: silent(live, hour), reached: 1, want: 2},
 		"a long netsplit of five":                {peers: silent(live, hour, hour, hour), replicas: silent(live, hour), reached: 2, want: 2},
 		"the replica was cut off first":          {peers: silent(hour, hour), replicas: silent(live, hour+recent), reached: 1, want: 2},
@@ -37,7 +42,7 @@ func TestReplicasToSee(t *testing.T) {
 	} {
 		master := entry{"down-after-milliseconds": "5000", "num-slaves": strconv.Itoa(len(c.replicas) + c.unlisted)}
 		s := survey{mode: sentinelMode, votes: make([]location, c.reached), voters: 1 + len(c.peers), servers: takeCensus(census{}, master, c.peers, c.replicas)}
-		if got := s.replicasToSee(); got != c.want {
+		if got := s.replicasToSee(!c.isBehindBalancer); got != c.want {
 			t.Errorf("%s: the primary needs %d replicas, want %d", name, got, c.want)
 		}
 	}

@@ -45,7 +45,8 @@ func (t *sentinelTracker) get() sentinelState {
 }
 
 // replicasToSee returns how many replicas the primary must have to rule out a fail-over that this node would miss.
-func (s *survey) replicasToSee() int {
+// hasHeard says whether the node has ever reached most Sentinels.
+func (s *survey) replicasToSee(hasHeard bool) int {
 	// A Sentinel that refuses this node is not cut off from it.
 	reached := len(s.votes) + s.refusals
 	switch {
@@ -55,6 +56,10 @@ func (s *survey) replicasToSee() int {
 		// The silent Sentinels are a majority only with those that are gone. Nothing but a primary without any
 		// replica suggests that they have returned behind a netsplit.
 		return min(1, s.servers.replicas)
+	case !hasHeard && !s.servers.isCutOff:
+		// The node reaches the Sentinels only through a load balancer, and they reach each other. Otherwise each restart
+		// of a replica would stop the work.
+		return min(1, s.servers.replicas)
 	}
 	return s.servers.replicas
 }
@@ -63,7 +68,7 @@ func (s *survey) replicasToSee() int {
 func (t *sentinelTracker) noteSearch(s survey, began time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.state.downAfter, t.state.replicas = s.downAfter, s.replicasToSee()
+	t.state.downAfter, t.state.replicas = s.downAfter, s.replicasToSee(!t.state.heardAt.IsZero())
 	if t.state.replicas == 0 {
 		t.state.heardAt = began
 	}
