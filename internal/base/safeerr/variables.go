@@ -28,15 +28,15 @@ var commonValues = []string{"postgres", "password", "secret", "example", "defaul
 type variableSyntax struct {
 	secretName, publicName *regexp.Regexp // publicName has the exceptions from secretName
 	path                   *regexp.Regexp // a key in base64 may begin with a slash too, but has capitals and no dot
-	assignment             *regexp.Regexp // captures the name and the value
+	assignment             *regexp.Regexp // captures any name in a trace, or else a name in capitals, and the value
 }
 
 var variablePatterns = sync.OnceValue(func() variableSyntax {
 	return variableSyntax{
-		secretName: regexp.MustCompile(`(?i)(?:password|passwd|passphrase|secret|token|credentials?|webhook|apikey|sshpass|_pwd|(?:^|_)(?:key|pass))(?:$|[_\d])|_auth$`),
-		publicName: regexp.MustCompile(`(?i)_(?:file|path|dir|name|id|type|prefix|ttl)$|(?:public|sort|partition|cache)_key$|token_url$|^HIGHLANDER_TOKEN$`),
-		path:       regexp.MustCompile(`^[.~]*/(?:[a-z\d_/-]*|\S*\.\S*)$|^\S+\.(?:pem|key|json)$`),
-		assignment: regexp.MustCompile(`\b([A-Z][A-Z\d_]*)=('[^']*'|"[^"$]*"|[^\s'"$;][^\s;]*)`),
+		secretName: regexp.MustCompile(`(?i)(?:password|passwd|passphrase|secret|token|credentials?|webhook|apikey|sentry_dsn|_pwd|(?:^|_)(?:key|pat|(?:db|pg|ssh)?pass))(?:$|[_\d])|_auth$`),
+		publicName: regexp.MustCompile(`(?i)_(?:file|path|dir|name|id|type|prefix|ttl|expiry|timeout|length)$|(?:public|sort|partition|primary|foreign|routing|cache)_key$|token_url$|^HIGHLANDER_TOKEN$`),
+		path:       regexp.MustCompile(`^[.~]*/(?:[a-z\d_/-]*|\S*\.\S*)$|^\S+\.(?:pem|key|json)$|^[\w.-]+/[\w./-]+\.[a-z]{2,4}$`),
+		assignment: regexp.MustCompile(`(?m)(?:^\++ (?:export |local )?(\w+)|\b([A-Z][A-Z\d_]*))=('[^']*'|"[^"$]*"|[^\s'"$;][^\s;]*)`),
 	}
 })
 
@@ -59,7 +59,7 @@ func HideVariables(output string, env, args []string) string {
 	}
 	for _, text := range append(slices.Clip(args), output) {
 		for _, match := range variablePatterns().assignment.FindAllStringSubmatch(text, -1) {
-			secrets = append(secrets, secretsOf(match[1], strings.Trim(match[2], quoting))...)
+			secrets = append(secrets, secretsOf(match[1]+match[2], strings.Trim(match[3], quoting))...)
 		}
 	}
 	if len(secrets) == 0 {
@@ -122,6 +122,13 @@ func withoutQuoting(text string) (plain string, offsets []int) {
 	return string(kept), offsets
 }
 
+// isOnlyAddress reports whether text is the beginning of a URL, without a login or a path. An error may end with that
+// part of a webhook.
+func isOnlyAddress(text string) bool {
+	_, rest, isURL := strings.Cut(text, "://")
+	return isURL && !strings.ContainsAny(strings.TrimSuffix(rest, "/"), "/:@")
+}
+
 // hideInLine finds all secrets before it replaces any, because they may overlap.
 func hideInLine(line string, secrets []string) string {
 	plain, offsets := withoutQuoting(line)
@@ -141,7 +148,7 @@ func hideInLine(line string, secrets []string) string {
 			if strings.HasSuffix(secret, plain[:n]) {
 				found(0, n)
 			}
-			if strings.HasSuffix(plain, secret[:n]) {
+			if strings.HasSuffix(plain, secret[:n]) && !isOnlyAddress(secret[:n]) {
 				found(len(plain)-n, n)
 			}
 		}

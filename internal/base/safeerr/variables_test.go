@@ -8,9 +8,9 @@ import (
 func TestNameDecidesWhetherAValueIsHidden(t *testing.T) {
 	const (
 		secret = "API_TOKEN PGPASSWORD MYSQL_PWD AWS_SECRET_ACCESS_KEY SECRET_KEY_BASE DB_PASS DB_PASSWORD_PROD API_KEY2 SSHPASS " +
-			"BORG_PASSPHRASE SLACK_WEBHOOK_URL REDISCLI_AUTH npm_token"
+			"BORG_PASSPHRASE SLACK_WEBHOOK_URL REDISCLI_AUTH npm_token GITHUB_PAT DBPASS SENTRY_DSN"
 		public = "PWD OLDPWD HOME PATH HIGHLANDER_TOKEN PASSWORD_FILE SECRET_NAME TOKEN_URL AWS_ACCESS_KEY_ID SORT_KEY KEYBOARD " +
-			"MONKEY BYPASS TOKENIZERS_PARALLELISM SSH_AUTH_SOCK"
+			"MONKEY BYPASS TOKENIZERS_PARALLELISM SSH_AUTH_SOCK ROUTING_KEY TOKEN_EXPIRY"
 	)
 	for names, want := range map[string]string{secret: "+ use xxxxx\n", public: "+ use hunter2\n"} {
 		for name := range strings.FieldsSeq(names) {
@@ -22,7 +22,7 @@ func TestNameDecidesWhetherAValueIsHidden(t *testing.T) {
 }
 
 func TestOrdinaryValueOfASecretNameStays(t *testing.T) {
-	for _, value := range []string{"", "1", "true", "Disabled", "postgres", "/run/secrets/db", "/etc/SSL/app.crt", "~/.ssh/id_rsa", "certs/tls.key", `''""''`} {
+	for _, value := range []string{"", "1", "true", "Disabled", "postgres", "/run/secrets/db", "/etc/SSL/app.crt", "~/.ssh/id_rsa", "certs/tls.key", "exports/2027/daily.csv", `''""''`} {
 		output := "cannot use " + value + "\r\nKEY=" + value
 		if got := HideVariables(output, []string{"TLS_KEY=" + value}, nil); got != output {
 			t.Errorf("got %q, want %q", got, output)
@@ -51,6 +51,8 @@ func TestSecretIsHiddenInEachForm(t *testing.T) {
 		{"password of a URL", "DATABASE_URL=postgres://app:p%40ss-word@db/shop", "+ login app p%40ss-word p@ss-word db", "+ login app xxxxx xxxxx db"},
 		{"password of a connection string", "DSN=host=db password='two words'", "+ login two words", "+ login xxxxx"},
 		{"sourced file", "", "+ . ./.env\n++ API_TOKEN='two words'\n+ curl 'two words'", "+ . ./.env\n++ API_TOKEN='xxxxx'\n+ curl 'xxxxx'"},
+		{"lower case in a trace", "", "+ api_token=hunter2\nkey=orders hunter2", "+ api_token=xxxxx\nkey=orders xxxxx"},
+		{"only the host of a webhook", "WEBHOOK=https://hooks.example/T/abc", "EOF from https://hooks.example\n", "EOF from https://hooks.example\n"},
 		{"assignment in a secret", "TOKEN=a,KEY=0123456,b", "+ curl a,KEY=0123456,b", "+ curl xxxxx"},
 	} {
 		if got := HideVariables(test.output, []string{test.variable}, nil); got != test.want {
