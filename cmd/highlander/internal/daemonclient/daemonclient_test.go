@@ -45,7 +45,9 @@ func TestWorkerThatIsAUnitOrContainerIsRefused(t *testing.T) {
 
 func TestScriptIsRefusedIfItsWorkIsAUnitOrContainer(t *testing.T) {
 	for script, want := range map[string]bool{
-		"docker run -d app": true,
+		"docker run -d app":                    true,
+		"docker run --rm app || logger failed": true,
+		"nerdctl run app":                      true,
 		"docker rm -f app; ./prepare && exec docker run --name app app":     true,
 		"cd /srv && docker compose up -d && docker compose logs -f":         true,
 		"docker run app 2>&1 | tee log":                                     true,
@@ -58,6 +60,7 @@ func TestScriptIsRefusedIfItsWorkIsAUnitOrContainer(t *testing.T) {
 		"sudo -u app sh -c 'pm2 start app.js' && exec tail -f /var/log/pm2": true,
 
 		"docker run --rm migrate && exec worker":                       false,
+		"worker || systemctl start alert":                              false,
 		"systemctl start redis; worker":                                false,
 		"docker exec db pg_isready && worker | tee log":                false,
 		"docker compose up -d db; worker; docker compose down":         false,

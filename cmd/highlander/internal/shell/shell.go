@@ -17,6 +17,8 @@ type Command struct {
 	Files     []Word   // the targets of its redirections
 	Depth     int      // how many subshells in parentheses enclose it
 	IsInLoop  bool     // it is part of a while, until or for loop
+
+	IsFallback bool // it directly follows ||
 }
 
 // Word is a word of a command.
@@ -35,7 +37,7 @@ func Pipelines(line string) (pipelines []Pipeline) {
 	if err != nil {
 		return nil
 	}
-	isPiped := map[*syntax.Stmt]bool{}
+	isPiped, isFallback := map[*syntax.Stmt]bool{}, map[*syntax.Stmt]bool{}
 	var subshells []*syntax.Subshell // around the current statement
 	var loopEnd syntax.Pos           // of the latest outermost loop
 	syntax.Walk(file, func(node syntax.Node) bool {
@@ -46,7 +48,7 @@ func Pipelines(line string) (pipelines []Pipeline) {
 		}
 		subshells = slices.DeleteFunc(subshells, func(s *syntax.Subshell) bool { return !s.End().After(statement.Pos()) })
 		command := commandOf(line, statement)
-		command.Depth = len(subshells)
+		command.Depth, command.IsFallback = len(subshells), isFallback[statement]
 		command.IsInLoop = loopEnd.After(statement.Pos())
 		switch construct := statement.Cmd.(type) {
 		case *syntax.Subshell:
@@ -60,6 +62,7 @@ func Pipelines(line string) (pipelines []Pipeline) {
 		switch list, isList := statement.Cmd.(*syntax.BinaryCmd); {
 		case isList:
 			isPiped[list.Y] = list.Op == syntax.Pipe || list.Op == syntax.PipeAll
+			isFallback[list.Y] = list.Op == syntax.OrStmt
 		case isPiped[statement]:
 			pipelines[len(pipelines)-1] = append(pipelines[len(pipelines)-1], command)
 		default:
