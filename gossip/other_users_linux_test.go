@@ -126,6 +126,33 @@ func TestNodeDoesNotTalkToAnotherUser(t *testing.T) {
 	}
 }
 
+// If a check waited for the slow lookup of its user, the checking node would give this one up.
+func TestWithoutNetlinkOnlyAChecksAnswerNeedsNoUser(t *testing.T) {
+	own, _ := joinBesideOtherUser(t, DefaultLabel)
+	own.transport.answersAnyCheck = true
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+		suite.Must(t, err)
+		giveAway(t, conn.(*net.TCPConn))
+		return conn, nil
+	}
+	stranger := &transport{port: &Port{Dial: dial}, keys: noKeys(t.Context()), introduce: introduceAs(DefaultLabel, "stranger#0123456789abcdef")}
+
+	tomorrow := time.Now().Add(24 * time.Hour)
+	for purpose, want := range map[string]error{forChecking: nil, forReaching: nil, forJoining: errOtherUser, forLink: errOtherUser} {
+		s, err := stranger.dial(suite.Timeout, own.Addr(), greeting{For: purpose, To: own.name, Clock: tomorrow.UnixNano()})
+		if err == nil {
+			_ = s.Close()
+		}
+		if !errors.Is(err, want) {
+			t.Errorf("a stream for %q has the error %v, want %v", purpose, err, want)
+		}
+	}
+	if own.agent.do(func() {}); !own.Clock().Before(tomorrow) {
+		t.Error("another user has set the cluster's clock")
+	}
+}
+
 func TestPrivateNodeDoesNotJoinHalfOfASharedCluster(t *testing.T) {
 	_, other := joinBesideOtherUser(t, DefaultLabel)
 	bridge, err := Join(t.Context(), Config{Bind: "127.0.0.1:0", Join: []string{other.Addr()}, Expect: 2, Insecure: true, Logger: suite.Logger()})

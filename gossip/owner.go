@@ -45,9 +45,20 @@ func (cfg Config) withPrivacy() (_ Config, err error) {
 	return cfg, nil
 }
 
+// answersAnyCheck reports whether a private node tells any user that it is alive, and does nothing else for such a
+// stream. Where finding the user can take seconds, the checking node would otherwise give this one up, and start a second
+// child. With a quorum, a late answer only stops children, and an answer has further meanings.
+func (cfg Config) answersAnyCheck() bool {
+	return cfg.isPrivate() && cfg.Quorum <= 1 && sockowner.IsSlow()
+}
+
 // admitClient reports whether the user who has opened s may have the stream, and answers if not.
 func (t *transport) admitClient(s *stream) bool {
 	if !t.isPrivate || s.hasProvedKey() {
+		return true
+	}
+	if t.answersAnyCheck && s.peer.To != "" && (s.peer.For == forChecking || s.peer.For == forReaching) {
+		s.isStranger = true
 		return true
 	}
 	uid, err := 0, errUnknownOwner

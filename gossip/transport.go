@@ -122,8 +122,9 @@ type transport struct {
 	serve     func(*stream)                     // answers a greeting, and closes the stream in the end
 	serving   sync.WaitGroup
 
-	isPrivate  bool // see owner.go
-	hasUserKey bool // see user_key.go
+	isPrivate       bool // see owner.go
+	hasUserKey      bool // see user_key.go
+	answersAnyCheck bool // see Config.answersAnyCheck
 
 	// For incoming streams.
 	label        string
@@ -155,7 +156,7 @@ type stream struct {
 	peer   greeting    // what the other end has sent
 
 	isRelayed  bool // this end has dialed it through a third node
-	isStranger bool // another user has dialed it, and may learn only whether an id is held
+	isStranger bool // another user may have dialed it, and may learn only whether this node is alive, or an id is held
 }
 
 // newStream returns conn as a stream, which is encrypted if there are keys. end is tls.Client or

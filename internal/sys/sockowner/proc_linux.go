@@ -16,11 +16,30 @@ import (
 	"syscall"
 )
 
-// proc has the tables of sockets, by protocol: see proc_net(5).
-type proc map[uint8]*tables
+// proc has the tables of sockets: see proc_net(5).
+type proc map[lane]*tables
 
-// tables are the open tables of one protocol. Each protocol has its own lock, so that packets do not
-// wait while the much longer tables of TCP are read.
+// lane is a kind of request. A host may have so many connections that reading their table takes a second, and the
+// requests by which nodes see that others are alive must not wait for that.
+type lane int
+
+const (
+	packets     lane = iota
+	oneListener      // Linux lists the listeners first, so the reading ends early
+	connections      // and surveys of listeners, most of which do not exist
+)
+
+func laneOf(sockets []socket) lane {
+	switch {
+	case sockets[0].protocol == syscall.IPPROTO_UDP:
+		return packets
+	case len(sockets) == 1 && !sockets[0].remote.IsValid():
+		return oneListener
+	}
+	return connections
+}
+
+// tables are the open tables of one lane.
 type tables struct {
 	reading sync.Mutex
 	files   []*os.File      // IPv4 before IPv6
@@ -39,12 +58,12 @@ type batch struct {
 
 func openProc() (source, error) {
 	p := proc{}
-	for protocol, name := range map[uint8]string{syscall.IPPROTO_TCP: "tcp", syscall.IPPROTO_UDP: "udp"} {
-		p[protocol] = &tables{}
+	for l, name := range map[lane]string{packets: "udp", oneListener: "tcp", connections: "tcp"} {
+		p[l] = &tables{}
 		for _, family := range []string{"", "6"} {
 			switch file, err := os.Open("/proc/self/net/" + name + family); { // systemd's ProcSubset=pid hides /proc/net
 			case err == nil:
-				p[protocol].files = append(p[protocol].files, file)
+				p[l].files = append(p[l].files, file)
 			case family == "" || !errors.Is(err, fs.ErrNotExist): // a host may lack IPv6
 				p.close()
 				return nil, errors.Unwrap(err) // without the path
@@ -63,7 +82,7 @@ func (p proc) close() {
 }
 
 func (p proc) owners(sockets []socket) (map[socket]int, error) {
-	return p[sockets[0].protocol].enqueue(sockets).read()
+	return p[laneOf(sockets)].enqueue(sockets).read()
 }
 
 // enqueue adds sockets to a batch whose reading has not begun.

@@ -34,6 +34,13 @@ func Check() error {
 	return err
 }
 
+// IsSlow reports whether [OfClient] takes longer with each connection of the host.
+func IsSlow() bool {
+	s, _ := choose() // nil after an error
+	_, readsTables := s.(proc)
+	return readsTables
+}
+
 func lookUp(sockets []socket) (map[socket]int, error) {
 	s, err := choose()
 	if err != nil || len(sockets) == 0 {

@@ -78,7 +78,7 @@ func testOwners(t *testing.T, ip net.IP) {
 
 func TestWaitingRequestsShareOneReading(t *testing.T) {
 	use(t, "proc")
-	tables := chosen.(proc)[syscall.IPPROTO_TCP]
+	tables := chosen.(proc)[oneListener]
 	enqueue := func() (socket, *batch) {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
 		suite.Must(t, err)
@@ -95,6 +95,19 @@ func TestWaitingRequestsShareOneReading(t *testing.T) {
 	owners, err := next.read()
 	if _, isFound := owners[late]; !isFound {
 		t.Errorf("a later request gets %v, error %v", owners, err)
+	}
+}
+
+func TestListenerIsFoundWhileTheConnectionsAreBeingRead(t *testing.T) {
+	use(t, "proc")
+	busy := &chosen.(proc)[connections].reading
+	busy.Lock()
+	defer busy.Unlock()
+	ln, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	suite.Must(t, err)
+	defer func() { _ = ln.Close() }()
+	if uid, err := OfListener(ln.Addr().(*net.TCPAddr).AddrPort()); err != nil || uid != os.Geteuid() || !IsSlow() {
+		t.Errorf("uid %d, error %v; the source counts as slow: %t", uid, err, IsSlow())
 	}
 }
 
