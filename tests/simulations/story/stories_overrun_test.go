@@ -2,6 +2,7 @@ package story
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -73,6 +74,24 @@ func TestLongRunIsRerunThroughEveryDeploy(t *testing.T) {
 	playOn(t, servers[:1], s, func(t *testing.T, j *Journal) {
 		if runs := j.RunsOf("export"); len(runs) <= maxReruns+1 || last(runs).outcome() != cron.Succeeded {
 			t.Errorf("the job has %d attempts, want more than %d, and the last to succeed", len(runs), maxReruns+1)
+		}
+	})
+}
+
+func TestRunThatOutlastsItsTimeoutAndShutdownIsStuckUntilItReturns(t *testing.T) {
+	s := Story{
+		Program: Program{Messages: true, Jobs: []Job{{
+			ID: "export", Every: 2 * time.Minute, Timeout: 5 * second, StopTime: 70 * second, Fault: Fault{Symptom: Hangs},
+		}}},
+		Replicas: replicasOn("a", "b"),
+		Quiet:    230 * second, // until before the second tick
+	}
+	playOn(t, servers, s, func(t *testing.T, j *Journal) {
+		if len(j.Heard) != 1 || j.Heard[0].At.Truncate(second) != 130*second {
+			t.Errorf("OnResult has heard %d results, want one at 130 s", len(j.Heard))
+		}
+		if !strings.Contains(j.String(), `notifies "export: stuck`) {
+			t.Error("no message says that the job is stuck")
 		}
 	})
 }
