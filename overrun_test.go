@@ -155,24 +155,6 @@ func TestCloseAfterAnOverrunDoesNotDelayTheExit(t *testing.T) {
 	})
 }
 
-func TestNodeThatHasOverrunIsNotRecordedAsStopped(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		server := storetest.NewServer()
-		node := storeNode(t, server.Open())
-		result := inBackground(t, highlander.Wrap(node, highlander.ChildSpec{ID: t.Name(), Service: newDeafChild(t)}, quietly))
-		time.Sleep(time.Minute)
-		resume := server.Hang()
-		mustMatch(t, <-result, highlander.ErrOverrun)
-		time.AfterFunc(time.Millisecond, resume)
-		_ = node.Close() // the server may not answer in time
-
-		report, err := storeNode(t, server.Open()).Inspect(t.Context())
-		if err != nil || len(report.IDs) != 1 || report.IDs[0].History[0].Reason == highlander.ReasonStopped {
-			t.Errorf("the report has %+v and the error %v", report.IDs, err)
-		}
-	})
-}
-
 func TestOverrunSaysWhatRunsAndWhichSettingAllowsMoreTime(t *testing.T) {
 	const advice = "; make it return when its context ends, or allow more time with "
 	for want, serve := range map[string]func(context.Context, highlander.Cluster, highlander.Service) error{

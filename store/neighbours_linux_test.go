@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"highlander"
+	"highlander/internal/hooks"
 	"highlander/internal/sys/boottime"
 	"highlander/internal/sys/lifefile"
 	"highlander/internal/test/suite"
@@ -191,6 +192,25 @@ func TestNodeThatClosesDuringAnOutageHasStoppedAndNotDied(t *testing.T) {
 	if len(history) != 1 || history[0].Reason != highlander.ReasonStopped || history[0].Time.Before(before) || history[0].Time.After(after) {
 		t.Errorf("the child has stopped at %v, and the history is %+v", after, history)
 	}
+}
+
+// Its child runs until the process exits, which the history then shows as a death.
+func TestNodeThatClosesAfterAnOverrunHasNotStopped(t *testing.T) {
+	h := newHost(t)
+	client := h.server.Open()
+	c := h.open(client)
+	h.acquire(c, "id")
+	h.Cleanup(client.CutSend())
+	hooks.NodeOf(c).MustExit.Store(true)
+	if c.Close() == nil {
+		t.Fatal("the session has ended without the server")
+	}
+
+	file := lifefile.Of(c.Node())
+	if file == nil {
+		t.Fatal("the node has closed its life file, which proves that it has stopped")
+	}
+	file.Close()
 }
 
 func TestNodeOfAnotherClusterLeavesAProofAlone(t *testing.T) {
