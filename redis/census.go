@@ -47,7 +47,14 @@ func takeCensus(previous census, master entry, peers, replicas []entry) census {
 	sinceContact := silences[len(peers)/2] // with at least half of the Sentinels
 	goneAfter := sinceContact + goneFactor*milliseconds(master["down-after-milliseconds"])
 
-	c := census{isCutOff: len(peers) == 0 || sinceContact > maxReplicaLag} // Sentinels ping each other every second too
+	// A short silence alone is no proof of contact, because a Sentinel counts it from its own start.
+	answering := 0
+	for _, peer := range peers {
+		if peer["last-ping-sent"] == "0" && silence(peer) <= maxReplicaLag { // no ping is unanswered
+			answering++
+		}
+	}
+	c := census{isCutOff: answering == 0 || 2*answering < len(peers)}
 	for _, s := range silences {
 		if s <= goneAfter {
 			c.sentinels++

@@ -10,10 +10,11 @@ func TestReplicasToSee(t *testing.T) {
 	const live, recent, hour, weeks = time.Duration(0), 20 * time.Second, time.Hour, 500 * time.Hour
 	silent := func(times ...time.Duration) (entries []entry) {
 		for _, d := range times {
-			entries = append(entries, entry{"last-ok-ping-reply": strconv.FormatInt(d.Milliseconds(), 10), "slave-priority": "100"})
+			entries = append(entries, entry{"last-ok-ping-reply": strconv.FormatInt(d.Milliseconds(), 10), "last-ping-sent": "0", "slave-priority": "100"})
 		}
 		return entries
 	}
+	unreached := entry{"last-ok-ping-reply": "40", "last-ping-sent": "40"}
 	backup := entry{"last-ok-ping-reply": "0", "slave-priority": "0"}
 
 	for name, c := range map[string]struct {
@@ -23,22 +24,23 @@ func TestReplicasToSee(t *testing.T) {
 
 		isBehindBalancer bool
 	}{
-		"one Sentinel restarts":                  {peers: silent(live, recent), replicas: silent(live, recent), reached: 2},
-		"a netsplit":                             {peers: silent(recent, recent), replicas: silent(live, recent), reached: 1, want: 2},
-		"a netsplit that has just begun":         {peers: silent(live, live), replicas: silent(live, live), reached: 1, want: 2},
-		"a load balancer":                        {peers: silent(live, live), replicas: silent(live, recent), reached: 1, want: 1, isBehindBalancer: true},
-		"a netsplit behind a load balancer":      {peers: silent(recent, recent), replicas: silent(live, recent), reached: 1, want: 2, isBehindBalancer: true},
-		"a long netsplit":                        {peers: silent(hour, hour), replicas: silent(live, hour), reached: 1, want: 2},
-		"a long netsplit of five":                {peers: silent(live, hour, hour, hour), replicas: silent(live, hour), reached: 2, want: 2},
-		"the replica was cut off first":          {peers: silent(hour, hour), replicas: silent(live, hour+recent), reached: 1, want: 2},
-		"a replica was removed weeks ago":        {peers: silent(recent, recent), replicas: silent(live, weeks), reached: 1, want: 1},
-		"the only replica may have returned":     {peers: silent(recent, recent), replicas: silent(weeks), reached: 1, want: 1},
-		"an unlisted replica":                    {peers: silent(recent, recent), replicas: silent(live), unlisted: 1, reached: 1, want: 2},
-		"priority 0 beside another replica":      {peers: silent(recent, recent), replicas: append(silent(recent), backup), reached: 1, want: 2},
-		"only priority 0":                        {peers: silent(recent, recent), replicas: []entry{backup}, reached: 1},
-		"a pod restarts among former pods":       {peers: silent(live, recent, hour, weeks), replicas: silent(live, recent, hour, weeks), reached: 2, want: 1},
-		"a netsplit among former pods":           {peers: silent(recent, recent, hour, weeks), replicas: silent(live, recent, hour, weeks), reached: 1, want: 2},
-		"former pods outnumber the present ones": {peers: silent(live, live, hour, 2*hour, 3*hour, weeks), replicas: silent(live, live, hour, 2*hour, 3*hour, weeks), reached: 3, want: 1},
+		"one Sentinel restarts":                     {peers: silent(live, recent), replicas: silent(live, recent), reached: 2},
+		"a netsplit":                                {peers: silent(recent, recent), replicas: silent(live, recent), reached: 1, want: 2},
+		"a netsplit that has just begun":            {peers: silent(live, live), replicas: silent(live, live), reached: 1, want: 2},
+		"a load balancer":                           {peers: silent(live, live), replicas: silent(live, recent), reached: 1, want: 1, isBehindBalancer: true},
+		"a netsplit behind a load balancer":         {peers: silent(recent, recent), replicas: silent(live, recent), reached: 1, want: 2, isBehindBalancer: true},
+		"a Sentinel that has started in a netsplit": {peers: []entry{unreached, unreached}, replicas: silent(live, live), reached: 1, want: 2, isBehindBalancer: true},
+		"a long netsplit":                           {peers: silent(hour, hour), replicas: silent(live, hour), reached: 1, want: 2},
+		"a long netsplit of five":                   {peers: silent(live, hour, hour, hour), replicas: silent(live, hour), reached: 2, want: 2},
+		"the replica was cut off first":             {peers: silent(hour, hour), replicas: silent(live, hour+recent), reached: 1, want: 2},
+		"a replica was removed weeks ago":           {peers: silent(recent, recent), replicas: silent(live, weeks), reached: 1, want: 1},
+		"the only replica may have returned":        {peers: silent(recent, recent), replicas: silent(weeks), reached: 1, want: 1},
+		"an unlisted replica":                       {peers: silent(recent, recent), replicas: silent(live), unlisted: 1, reached: 1, want: 2},
+		"priority 0 beside another replica":         {peers: silent(recent, recent), replicas: append(silent(recent), backup), reached: 1, want: 2},
+		"only priority 0":                           {peers: silent(recent, recent), replicas: []entry{backup}, reached: 1},
+		"a pod restarts among former pods":          {peers: silent(live, recent, hour, weeks), replicas: silent(live, recent, hour, weeks), reached: 2, want: 1},
+		"a netsplit among former pods":              {peers: silent(recent, recent, hour, weeks), replicas: silent(live, recent, hour, weeks), reached: 1, want: 2},
+		"former pods outnumber the present ones":    {peers: silent(live, live, hour, 2*hour, 3*hour, weeks), replicas: silent(live, live, hour, 2*hour, 3*hour, weeks), reached: 3, want: 1},
 	} {
 		master := entry{"down-after-milliseconds": "5000", "num-slaves": strconv.Itoa(len(c.replicas) + c.unlisted)}
 		s := survey{mode: sentinelMode, votes: make([]location, c.reached), voters: 1 + len(c.peers), servers: takeCensus(census{}, master, c.peers, c.replicas)}
