@@ -15,6 +15,7 @@ import (
 
 	"highlander"
 	"highlander/internal/base/retry"
+	"highlander/internal/test/servers"
 	"highlander/internal/test/suite"
 )
 
@@ -149,13 +150,10 @@ func TestUserKeyKeepsOtherUsersOut(t *testing.T) {
 
 func TestTwoUsersWithUserKeysDoNotHoldOneID(t *testing.T) {
 	t.Parallel()
-	port, err := Listen("127.0.0.1:0")
+	addr := servers.FreeAddr()
+	earlier := joinAt(t, Config{home: t.TempDir()}, addr) // as on gossip://, it knows the port, which is free at its start
+	port, err := Listen(addr)
 	suite.Must(t, err)
-	addr := port.Addr().String()
-	earlier := joinAt(t, Config{home: t.TempDir()})
-	earlier.lastSurvey.mu.Lock()
-	earlier.cfg.Join = []string{addr} // as on gossip://, it knows the port, which was free at its start
-	earlier.lastSurvey.mu.Unlock()
 	later := joinAt(t, Config{home: t.TempDir(), Port: port}, earlier.Addr())
 
 	ctx, cancel := context.WithTimeout(t.Context(), suite.Timeout)
