@@ -6,14 +6,14 @@ import (
 	"testing"
 
 	"highlander/gossip"
-	"highlander/internal/crontab/jobset"
+	"highlander/internal/crontab/engine"
 	"highlander/internal/test/suite"
 )
 
 // serveCrontab serves the crontab "shop", whose job sends the name of the node at each take-over.
 func (w *world) serveCrontab(t *testing.T, c *gossip.Cluster, ran chan<- string) {
-	set := jobset.New(c, jobset.Config{Name: "shop", Logger: w.log})
-	set.Update([]jobset.Job{{ID: "job", Schedule: "@reboot", Run: func(ctx context.Context) error {
+	set := engine.New(c, engine.Config{Name: "shop", Logger: w.log})
+	set.Update([]engine.Job{{ID: "job", Schedule: "@reboot", Run: func(ctx context.Context) error {
 		select {
 		case ran <- c.Node():
 		case <-ctx.Done():

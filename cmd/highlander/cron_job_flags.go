@@ -17,7 +17,7 @@ import (
 	"highlander/cmd/highlander/internal/guard"
 	"highlander/cmd/highlander/internal/node"
 	"highlander/cron"
-	"highlander/internal/crontab/jobset"
+	"highlander/internal/crontab/engine"
 	"highlander/internal/hooks"
 )
 
@@ -149,7 +149,7 @@ func flagNames(set *pflag.FlagSet) string {
 // newJob returns a job that lacks its id, its schedule and its program.
 func (f *jobFlags) newJob() cronhost.Job {
 	return cronhost.Job{
-		Job: jobset.Job{Job: cron.Job{
+		Job: engine.Job{Job: cron.Job{
 			Zone:       f.zone,
 			Overlap:    f.overlap,
 			MaxLate:    f.maxLate,

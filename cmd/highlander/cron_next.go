@@ -14,7 +14,7 @@ import (
 	"highlander/cmd/highlander/internal/cli"
 	"highlander/cmd/highlander/internal/cronhost"
 	"highlander/cron"
-	"highlander/internal/crontab/jobset"
+	"highlander/internal/crontab/engine"
 )
 
 func newCronNextCommand() *cobra.Command {
@@ -61,7 +61,7 @@ may depend on them.`,
 		flags.refuse(checkRepeats(set)...)
 		flags.printNotes(cmd.ErrOrStderr())
 		for _, job := range flags.jobs {
-			job.ID = jobset.JobID(flags.id, job.ID)
+			job.ID = engine.JobID(flags.id, job.ID)
 			if err := cronhost.PrintTicks(cmd.OutOrStdout(), job, after, *count); err != nil {
 				return err
 			}

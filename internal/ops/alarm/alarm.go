@@ -15,7 +15,7 @@ import (
 
 	"highlander"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/crontab/jobset"
+	"highlander/internal/crontab/engine"
 	"highlander/internal/hooks"
 	"highlander/internal/ops/problems"
 )
@@ -67,7 +67,7 @@ type Program struct {
 
 // OfCrontab returns the program of a crontab, whose name may be empty. An unnamed crontab is identified by the
 // ids of its jobs, so it counts as a new program whenever those ids change.
-func OfCrontab(name string, jobs []jobset.Job) Program {
+func OfCrontab(name string, jobs []engine.Job) Program {
 	if name != "" {
 		return Program{IDs: []string{name}}
 	}

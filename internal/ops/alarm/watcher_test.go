@@ -13,7 +13,7 @@ import (
 
 	"highlander"
 	"highlander/highlandertest"
-	"highlander/internal/crontab/jobset"
+	"highlander/internal/crontab/engine"
 	"highlander/internal/hooks"
 	"highlander/internal/ops/problems"
 	"highlander/internal/test/suite"
@@ -447,7 +447,7 @@ func TestTwoProgramsWithOneIDSendOneMessage(t *testing.T) {
 		}
 
 		defer start("a", problems.Worker, Program{IDs: []string{"shop"}})()
-		stop := start("b", problems.Crontab, OfCrontab("shop", []jobset.Job{{}}))
+		stop := start("b", problems.Crontab, OfCrontab("shop", []engine.Job{{}}))
 		expectAfter(10 * time.Minute)
 		expectAfter(time.Hour, "shop: id is shared")
 		stop()

@@ -10,7 +10,7 @@ import (
 
 	"highlander"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/crontab/jobset"
+	"highlander/internal/crontab/engine"
 )
 
 const (
@@ -46,7 +46,7 @@ type Assessment struct {
 func Assess(report highlander.Report, now time.Time) Assessment {
 	crontabs := map[string]highlander.IDStatus{}
 	for _, id := range report.IDs {
-		if jobset.IsCrontab(id.Checkpoint) {
+		if engine.IsCrontab(id.Checkpoint) {
 			crontabs[id.ID] = id
 		}
 	}
@@ -132,7 +132,7 @@ func mostUrgent(found ...Problem) (worst Problem) {
 // the status of the crontab's own id.
 func isInTransit(job, name highlander.IDStatus, now time.Time) bool {
 	if job.Holder.Node != "" {
-		return jobset.IsRemoved(name.Checkpoint, job.ID)
+		return engine.IsRemoved(name.Checkpoint, job.ID)
 	}
 	hasJustEnded := len(job.History) > 0 && now.Sub(job.History[0].Time) < followTime
 	return name.Holder.Node != "" && hasJustEnded && !isFailure(job.History[0])

@@ -6,7 +6,7 @@ import (
 
 	"highlander"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/crontab/jobset"
+	"highlander/internal/crontab/engine"
 )
 
 // failedChecks has, by id, the responding nodes whose eligibility check fails.
@@ -65,7 +65,7 @@ func (c failedChecks) failsOnHolder(id highlander.IDStatus) bool {
 
 // holderProblem returns the problem of a crontab whose holder fails the check, or the zero value.
 func (c failedChecks) holderProblem(id highlander.IDStatus) Problem {
-	if !c.failsOnHolder(id) || !jobset.IsCrontab(id.Checkpoint) {
+	if !c.failsOnHolder(id) || !engine.IsCrontab(id.Checkpoint) {
 		return Problem{}
 	}
 	waits := "has no standby"

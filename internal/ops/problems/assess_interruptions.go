@@ -8,7 +8,7 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/internal/connect/servererr"
-	"highlander/internal/crontab/jobset"
+	"highlander/internal/crontab/engine"
 	"highlander/internal/hooks"
 )
 
@@ -142,5 +142,5 @@ func isLoss(end highlander.LeaseEnd) bool {
 // isScheduled reports whether an id is a job or a crontab, as opposed to a child that runs all the time.
 func isScheduled(id highlander.IDStatus) bool {
 	_, err := cron.DecodeStatus(id.Checkpoint)
-	return err == nil || jobset.IsCrontab(id.Checkpoint)
+	return err == nil || engine.IsCrontab(id.Checkpoint)
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"highlander"
-	"highlander/internal/crontab/jobset"
+	"highlander/internal/crontab/engine"
 	"highlander/internal/hooks"
 )
 
@@ -101,7 +101,7 @@ func problemOfHostCount(members []member) []Problem {
 // wait for a state folder. A crontab's own id is left out, because its jobs show the problem.
 func folderProblem(id highlander.IDStatus, members []member) Problem {
 	hangs := func(m member) bool { return m.hint.FolderHangs && m.Node == id.Holder.Node }
-	if len(id.Checkpoint) == 0 || !slices.ContainsFunc(members, hangs) || jobset.IsCrontab(id.Checkpoint) {
+	if len(id.Checkpoint) == 0 || !slices.ContainsFunc(members, hangs) || engine.IsCrontab(id.Checkpoint) {
 		return Problem{}
 	}
 	return Problem{Kind: Stuck, Detail: "on " + Host(id.Holder.Node) + ": its state folder does not answer, so it cannot save; repair the mount, or stop that node"}

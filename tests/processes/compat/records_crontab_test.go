@@ -16,7 +16,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/crontab/jobset"
+	"highlander/internal/crontab/engine"
 	"highlander/internal/test/suite"
 	"highlander/store"
 	"highlander/store/storetest"
@@ -208,7 +208,7 @@ func inspect(t *testing.T, cluster highlander.Cluster) map[string]highlander.IDS
 
 // serveCrontab serves a named crontab with a job for each id, until stop is called.
 func serveCrontab(t *testing.T, cluster highlander.Cluster, runs *runLog, ids ...string) (stop func()) {
-	var jobs []jobset.Job
+	var jobs []engine.Job
 	for _, id := range ids {
 		command, schedule := id, "* * * * *"
 		switch id {
@@ -218,9 +218,9 @@ func serveCrontab(t *testing.T, cluster highlander.Cluster, runs *runLog, ids ..
 			schedule = "5 * * * *"
 		}
 		job := cron.Job{ID: id, Schedule: schedule, Zone: time.UTC, Run: func(ctx context.Context) error { return runs.run(ctx, command) }}
-		jobs = append(jobs, jobset.Job{Job: job, Text: command})
+		jobs = append(jobs, engine.Job{Job: job, Text: command})
 	}
-	set := jobset.New(cluster, jobset.Config{Name: crontabName, Logger: suite.Logger()})
+	set := engine.New(cluster, engine.Config{Name: crontabName, Logger: suite.Logger()})
 	set.Update(jobs)
 
 	ctx, cancel := context.WithCancel(t.Context())

@@ -17,7 +17,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/crontab/jobset"
+	"highlander/internal/crontab/engine"
 	"highlander/internal/test/suite"
 )
 
@@ -317,8 +317,8 @@ func serve(t *testing.T, service highlander.Service) {
 	time.Sleep(time.Minute)
 }
 
-func serveLines(t *testing.T, node highlander.Cluster, name string, lines ...jobset.Job) {
-	set := jobset.New(node, jobset.Config{Name: name, Logger: suite.Logger()})
+func serveLines(t *testing.T, node highlander.Cluster, name string, lines ...engine.Job) {
+	set := engine.New(node, engine.Config{Name: name, Logger: suite.Logger()})
 	set.Update(lines)
 	serve(t, set)
 }
@@ -330,9 +330,9 @@ func trigger(t *testing.T, node highlander.Cluster, id string) {
 	time.Sleep(10 * time.Second)
 }
 
-func crontabLine(id, schedule, command string) jobset.Job {
+func crontabLine(id, schedule, command string) engine.Job {
 	job := cron.Job{ID: id, Schedule: schedule, Zone: time.UTC, Run: func(context.Context) error { return nil }}
-	return jobset.Job{Job: job, Text: command}
+	return engine.Job{Job: job, Text: command}
 }
 
 func failingJob(id string) cron.Job {

@@ -11,7 +11,7 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/crontab/jobset"
+	"highlander/internal/crontab/engine"
 	"highlander/internal/test/suite"
 )
 
@@ -64,7 +64,7 @@ func (c Crontab) idsIn(v Version) []string {
 	var ids []string
 	for _, line := range c.Lines {
 		if id := line.idIn(v); id != "" {
-			ids = append(ids, jobset.JobID(crontabName, id))
+			ids = append(ids, engine.JobID(crontabName, id))
 		}
 	}
 	slices.Sort(ids)
@@ -73,23 +73,23 @@ func (c Crontab) idsIn(v Version) []string {
 
 func (c Crontab) needsMount() bool { return c.Lines[0].NeedsMount }
 
-func (p *process) wrapCrontab(c Crontab) *jobset.Set {
+func (p *process) wrapCrontab(c Crontab) *engine.Set {
 	name := Child{Placement: c.Placement, NeedsMount: c.needsMount()}
-	set := jobset.New(p.node, jobset.Config{Name: crontabName, MaxRuns: c.MaxRuns, Logger: suite.Logger(), Options: p.options(name)})
+	set := engine.New(p.node, engine.Config{Name: crontabName, MaxRuns: c.MaxRuns, Logger: suite.Logger(), Options: p.options(name)})
 	set.Update(p.jobsOf(c, p.Version))
 	return set
 }
 
-func (p *process) jobsOf(c Crontab, v Version) []jobset.Job {
+func (p *process) jobsOf(c Crontab, v Version) []engine.Job {
 	p.record(func(*Journal) { p.CrontabVersion, p.Copies = v, append(p.Copies, Copy{From: now(), Version: v}) })
 
-	var jobs []jobset.Job
+	var jobs []engine.Job
 	for _, line := range c.Lines {
 		id := line.idIn(v)
 		if id == "" {
 			continue
 		}
-		jobs = append(jobs, jobset.Job{Text: line.commandIn(v), Source: c.sourceIn(v, line), Definition: line.commandIn(v),
+		jobs = append(jobs, engine.Job{Text: line.commandIn(v), Source: c.sourceIn(v, line), Definition: line.commandIn(v),
 			ID:       id,
 			Schedule: fmt.Sprintf("@every %ds", line.Every/time.Second),
 			Drain:    line.Drain,
@@ -139,7 +139,7 @@ func (a PauseLine) do(w *world) {
 		}
 		joined := Snapshot{Report: report}.Status(crontabName).Checkpoint
 		for _, id := range report.IDs {
-			if strings.HasPrefix(id.ID, jobset.JobID(crontabName, a.ID)) && !jobset.IsRemoved(joined, id.ID) {
+			if strings.HasPrefix(id.ID, engine.JobID(crontabName, a.ID)) && !engine.IsRemoved(joined, id.ID) {
 				return pause(ctx, cron.NewClient(n), id.ID, until)
 			}
 		}

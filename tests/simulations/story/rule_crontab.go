@@ -7,7 +7,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/crontab/jobset"
+	"highlander/internal/crontab/engine"
 )
 
 // crontabRule is the rule that a named crontab behaves as one file under one cron, whatever is
@@ -119,7 +119,7 @@ func (c *crontabRule) checkLineHistory(line Line) {
 
 // statusOfLine returns the status of a line, if it has exactly one id. It has two while it is being replaced.
 func (s Snapshot) statusOfLine(line Line) (_ highlander.IDStatus, ok bool) {
-	listed := filter(s.IDs, func(id highlander.IDStatus) bool { return strings.HasPrefix(id.ID, jobset.JobID(crontabName, line.ID)) })
+	listed := filter(s.IDs, func(id highlander.IDStatus) bool { return strings.HasPrefix(id.ID, engine.JobID(crontabName, line.ID)) })
 	if len(listed) != 1 {
 		return highlander.IDStatus{}, false
 	}

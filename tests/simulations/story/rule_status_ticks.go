@@ -7,7 +7,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
-	"highlander/internal/crontab/jobset"
+	"highlander/internal/crontab/engine"
 	"highlander/internal/ops/problems"
 )
 
@@ -124,7 +124,7 @@ func (c statusRule) checkQueued(job scheduled) {
 			inTheWay = append(inTheWay, r)
 		}
 	}
-	isNamed := func(r *Run) bool { return strings.Contains(job.problem.Detail, jobset.JobID(crontabName, r.ID)) }
+	isNamed := func(r *Run) bool { return strings.Contains(job.problem.Detail, engine.JobID(crontabName, r.ID)) }
 
 	switch {
 	case hasWaited && !isWarned && !job.isError():

@@ -10,7 +10,7 @@ import (
 
 	"highlander"
 	"highlander/internal/base/retry"
-	"highlander/internal/crontab/jobset"
+	"highlander/internal/crontab/engine"
 	"highlander/internal/hooks"
 	"highlander/internal/ops/rollout"
 )
@@ -33,7 +33,7 @@ type process struct {
 	*Process // guarded by the recorder
 	recorder *recorder
 	node     highlander.Cluster
-	crontab  *jobset.Set    // nil if the program has none
+	crontab  *engine.Set    // nil if the program has none
 	trial    *rollout.Trial // nil unless a worker has Revisions
 	tryMark  tryMark
 	isQuiet  *atomic.Bool // of the world

@@ -16,12 +16,12 @@ import (
 	"highlander/internal/base/safeerr"
 	"highlander/internal/crontab"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/crontab/jobset"
+	"highlander/internal/crontab/engine"
 )
 
 // Job is a job that runs a command. It lacks Run and Logger.
 type Job struct {
-	jobset.Job
+	engine.Job
 	NamedID   bool // its id comes from an id comment
 	ZoneGiven bool // a flag or CRON_TZ has set Zone
 

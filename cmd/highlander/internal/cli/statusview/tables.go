@@ -9,7 +9,7 @@ import (
 
 	"highlander"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/crontab/jobset"
+	"highlander/internal/crontab/engine"
 	"highlander/internal/ops/problems"
 )
 
@@ -87,7 +87,7 @@ func idRow(ids []ID) []string {
 	first := slices.MinFunc(ids, func(a, b ID) int { return a.since().Compare(b.since()) })
 	name := first.ID
 	if len(ids) > 1 {
-		name = fmt.Sprintf("%s (%d jobs)", jobset.JobID(first.origin.Crontab, "*"), len(ids))
+		name = fmt.Sprintf("%s (%d jobs)", engine.JobID(first.origin.Crontab, "*"), len(ids))
 	}
 	common := func(cell func(ID) string) string {
 		if slices.ContainsFunc(ids, func(id ID) bool { return cell(id) != cell(first) }) {

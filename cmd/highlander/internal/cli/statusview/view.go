@@ -13,7 +13,7 @@ import (
 	"highlander"
 	"highlander/cron"
 	"highlander/internal/crontab/cronline"
-	"highlander/internal/crontab/jobset"
+	"highlander/internal/crontab/engine"
 	"highlander/internal/hooks"
 	"highlander/internal/ops/problems"
 )
@@ -139,11 +139,11 @@ func (v View) Find(id string) (ID, bool) {
 // WithJobs returns the view of an id in which the name of a crontab has the problem of a job
 // whose work is not being done, if it has no such problem itself.
 func (v View) WithJobs(id ID) ID {
-	if !jobset.IsCrontab(id.Checkpoint) || id.Severity == problems.Error {
+	if !engine.IsCrontab(id.Checkpoint) || id.Severity == problems.Error {
 		return id
 	}
 	for _, job := range v.IDs {
-		if strings.HasPrefix(job.ID, jobset.JobID(id.ID, "")) && job.Severity == problems.Error {
+		if strings.HasPrefix(job.ID, engine.JobID(id.ID, "")) && job.Severity == problems.Error {
 			id.Problem, id.Severity, id.problem = job.Problem, job.Severity, job.problem
 			break
 		}

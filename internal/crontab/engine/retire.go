@@ -1,0 +1,108 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"time"
+
+	"highlander"
+	"highlander/cron"
+	"highlander/internal/crontab/cronline"
+)
+
+// reviewInterval is how often the nameHolder searches the cluster for records of removed jobs, when
+// no such records are known to be left. The search is needed because, in an embedded cluster, a
+// former holder that was frozen can bring back the records of removed jobs when it wakes.
+const reviewInterval = 30 * time.Second
+
+// retire deletes from the cluster the records of removed jobs whose last runs have ended, and
+// starts serving the @reboot jobs that replace them, which had to wait for that. It returns how
+// long to wait before the next call.
+func (h *nameHolder) retire(ctx context.Context) time.Duration {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	report, err := h.set.cluster.Inspect(ctx)
+	if err != nil {
+		return retryInterval
+	}
+
+	// removedJobs does not find a job that was removed before its first save, because it has no
+	// state that names its crontab. So also include the ids that this holder has itself stopped
+	// serving.
+	kept := idsOf(h.jobs)
+	remaining := map[string]removedJob{}
+	for _, id := range report.IDs {
+		if h.closed[id.ID] && !kept[id.ID] {
+			remaining[id.ID] = removedJob{}
+		}
+	}
+	for _, r := range removedJobs(report, h.set.Name, h.jobs, nil) {
+		remaining[r.ID] = r
+	}
+
+	held := map[string]bool{}
+	for _, id := range report.IDs {
+		held[id.ID] = id.Holder.Node != ""
+	}
+	for id, s := range h.successors {
+		if s.join != nil && !held[id] {
+			h.open(s.job, s.join)
+			s.join = nil
+			h.successors[id] = s
+		}
+		if s.join == nil && h.lines[s.job.ID].hasJoined() {
+			delete(h.successors, id)
+		}
+	}
+
+	maps.DeleteFunc(remaining, func(id string, last removedJob) bool {
+		_, awaitsSuccessor := h.successors[id]
+		return !held[id] && !awaitsSuccessor && !last.mayBeAwaited() && h.forget(ctx, id, last)
+	})
+	maps.DeleteFunc(h.closed, func(id string, _ bool) bool { _, ok := remaining[id]; return !ok })
+	if len(remaining) > 0 {
+		return h.pauses.Next()
+	}
+	return reviewInterval
+}
+
+// mayBeAwaited reports whether another process may still need to read the result of the job's last run.
+// "highlander cron trigger --wait" reads the result of a triggered run, and the node that runs --notify reads
+// the result of a failed run.
+func (r removedJob) mayBeAwaited() bool {
+	const readTime = 5 * time.Second
+	run, _ := r.status.LastRun()
+	isIntended := r.kind.OpenEnded || cronline.MeansStopped(run.Error)
+	hasFailed := run.Outcome.IsFailure() && !run.Acknowledged && !isIntended
+	return (run.Manual || hasFailed) && time.Since(run.Started.Add(run.Duration)).Abs() < readTime
+}
+
+// forget deletes the records of one removed job from the cluster, and reports whether they are
+// gone.
+func (h *nameHolder) forget(ctx context.Context, id string, last removedJob) bool {
+	if err := h.set.cluster.Forget(ctx, id); err != nil {
+		return errors.Is(err, highlander.ErrUnknownID)
+	}
+
+	// With its records deleted, the status no longer shows the job, so only the log can tell that
+	// its last run was interrupted. That is not needed for a job that has only changed its id,
+	// because its history continues under its new id.
+	if run, ok := last.unfinishedRun(); ok && last.origin.NewID == "" {
+		h.log.Warn("the last run of a job that is no longer in the crontab was interrupted", "job", id, "tick", run.Tick.Format(time.RFC3339), "ran_on", run.Node)
+	}
+	h.log.Info("a job that is no longer in the crontab is retired", "job", id, "paused", last.status.Paused)
+	return true
+}
+
+// unfinishedRun returns the last run of a removed job that has no holder, and true if that run was
+// interrupted or has no outcome. It returns false for @reboot, because such a run is not expected
+// to finish.
+func (r removedJob) unfinishedRun() (cron.Result, bool) {
+	run, ok := r.status.LastRun()
+	if open := r.status.Running; open != nil && open.Attempts > 0 {
+		run, ok = *open, true
+	}
+	isUnfinished := run.Outcome == "" || run.Outcome == cron.Interrupted
+	return run, ok && isUnfinished && !r.kind.OpenEnded
+}
