@@ -25,7 +25,7 @@ func (fakeConn) Close() error           { return nil }
 func openOnAllAddresses(t *testing.T) *Cluster {
 	port, err := Listen("0.0.0.0:0")
 	suite.Must(t, err)
-	c, err := open(Config{Port: port, Bind: addToPort(port.Addr().String(), -1), Ports: 2, Keys: [][]byte{make([]byte, 16)}})
+	c, err := open(t.Context(), Config{Port: port, Bind: addToPort(port.Addr().String(), -1), Ports: 2, Keys: [][]byte{make([]byte, 16)}})
 	suite.Must(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	return c

@@ -31,8 +31,7 @@ const (
 
 // defaultFolder decides when a node without Config.State uses the folder of its [statehome.Owner] (rule Default
 // folder). A folder that exists is opened at the start, like a named folder. Otherwise the node creates it when it first
-// loads or saves, or when an id that it waits for has a checkpoint. So a program without checkpoints writes nothing, and
-// no node ever waits for its folder.
+// loads or saves, or when an id that it waits for has a checkpoint. So a program without checkpoints writes nothing.
 //
 // A nil defaultFolder is that of a node with Config.State, or of an owner without a default.
 type defaultFolder struct {
@@ -51,8 +50,9 @@ type defaultFolder struct {
 	readyOnce sync.Once
 }
 
-// findDefaultFolder returns the default folder for cfg, which has its defaults, or nil.
-func findDefaultFolder(cfg Config) *defaultFolder {
+// findDefaultFolder returns the default folder for cfg, which has its defaults, or nil. It stops waiting for a home
+// that hangs when ctx ends.
+func findDefaultFolder(ctx context.Context, cfg Config) *defaultFolder {
 	if cfg.State != "" || cfg.folderOwner.Find == nil {
 		return nil
 	}
@@ -77,6 +77,7 @@ func findDefaultFolder(cfg Config) *defaultFolder {
 	case <-d.found:
 		d.isUsedFromStart = d.exists || d.owner.HasJobs
 	case <-giveUp:
+	case <-ctx.Done():
 	}
 	return d
 }

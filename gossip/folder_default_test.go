@@ -128,3 +128,17 @@ func TestHomeThatHangsHoldsUpOnlyTheLoadsThatNeedIt(t *testing.T) {
 	suite.Must(t, l.Release(t.Context()))
 	loadsFrom(t, acquire(t, standby, "id"), "paused")
 }
+
+func TestJoinOfACrontabEndsWithItsContextWhileTheHomeHangs(t *testing.T) {
+	t.Parallel()
+	w := newFolderWorld(t)
+	ctx, stop := context.WithCancel(t.Context())
+	ctx = statehome.WithOwner(ctx, statehome.Owner{HasJobs: true, Find: func(string, string) statehome.Folder {
+		stop()
+		<-t.Context().Done()
+		return statehome.Folder{}
+	}})
+	if _, err := w.tryJoinAs(ctx, w.config, bind(t, 0), "a"); !errors.Is(err, context.Canceled) {
+		t.Errorf("Join has returned %v", err)
+	}
+}

@@ -11,7 +11,7 @@ func TestNodeWithoutAClusterWarnsInAContainer(t *testing.T) {
 	t.Setenv("KUBERNETES_SERVICE_HOST", "set")
 	for bind, warns := range map[string]bool{"": true, "127.0.0.1:0": false} {
 		var log bytes.Buffer
-		c, err := open(Config{Bind: bind, Label: t.Name(), Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		c, err := open(t.Context(), Config{Bind: bind, Label: t.Name(), Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		if err != nil {
 			t.Fatal(err)
 		}
