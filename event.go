@@ -196,7 +196,7 @@ func (l *life) lineFor(kind EventKind, err error) logLine {
 // logStep logs a line that every singleton logs. It needs little stack, unlike the methods of
 // slog.Logger: they would double the stack of Serve for good, and a node may have 100,000 of those.
 func (l *life) logStep(level slog.Level, text string, attrs []slog.Attr) {
-	if level == slog.LevelInfo && hooks.IsFollower(l.ctx) {
+	if level == slog.LevelInfo && l.isFollower() {
 		level = slog.LevelDebug
 	}
 	if l.log.Enabled(context.Background(), level) {

@@ -30,14 +30,18 @@ func (l *life) await(left func() time.Duration, holding bool, cause error) bool 
 	}
 	first, pause := true, max(l.shutdown(), time.Second)
 	shutdownLeft := countdown(l.shutdownAfterLoss())
+	interval := lookEvery
+	if l.isFollower() { // there may be thousands: see untilLook
+		interval = time.Second
+	}
 	for {
 		var check checkResult
-		look := min(left(), lookEvery)
+		look := min(left(), interval)
 		switch {
 		case holding:
-			look = min(look, l.untilLook())
+			look = min(left(), l.untilLook())
 		case l.isIdleJob():
-			look = lookEvery
+			look = interval
 		case !first:
 			look = min(look, l.untilAbandon(shutdownLeft()))
 		}
@@ -136,6 +140,9 @@ func (l *life) abandoning() step {
 	localLeases.markOverrun(l.processID(), 1)
 	hooks.NodeOf(l.cluster).MustExit.Store(true)
 	l.show(Stopping, l.held)
+	if l.isFollower() { // the probes do not see its expired lease
+		l.showHung(true)
+	}
 	err := overrunError{l.spec.ID, l.explainOverrun()}
 	l.logger().Error("child has overrun its lease; the program must exit", "token", l.held.lease.Token(), "error", err.detail)
 	return l.end(err)
@@ -258,12 +265,24 @@ func (l *life) untilExit(expires time.Time) time.Duration {
 }
 
 // untilLook returns how long to wait before the next look at the clock while there is a lease.
+//
+// An early look only makes up for a cluster that is slow to notice a suspension, and thousands of singletons that each
+// look ten times a second starve the renewals of their leases. So a singleton looks early only if it may have to end
+// the process, and the jobs of a crontab or set leave that to the singleton above them.
 func (l *life) untilLook() time.Duration {
-	expires := l.held.lease.Expires()
-	if expires.IsZero() {
-		return lookEvery
+	look := hooks.LongestDuration
+	if l.options.exitOnOverrun && !l.isFollower() {
+		look = lookEvery
 	}
-	return min(lookEvery, l.untilExit(expires))
+	if expires := l.held.lease.Expires(); !expires.IsZero() {
+		look = min(look, l.untilExit(expires))
+	}
+	return look
+}
+
+// isFollower reports whether the child is a job of a named crontab or of a set: see [hooks.AsFollower].
+func (l *life) isFollower() bool {
+	return l.kind.job != nil && l.above.owner != nil && hooks.IsFollower(l.ctx)
 }
 
 // margin is how long before the end of the lease the process has to exit.

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -328,4 +329,25 @@ func TestExitOnOverrunEndsTheProcess(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Thousands of singletons may stop at once, and must leave the CPU to the renewals of their leases.
+func TestChildThatStopsWithItsLeaseIsNotPolled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tl := newTimeline()
+		child, free := stuck(tl)
+		r := newRig(tl, highlander.ChildSpec{Service: child, Shutdown: time.Minute})
+		var looks atomic.Int64
+		r.cluster.onLook = func() { looks.Add(1) }
+		r.cluster.onGrant = func(lease *fakeLease) { lease.renew(time.Hour) }
+		r.start(t)
+		r.cluster.grant(t)
+		r.end()
+		synctest.Wait()
+		looks.Store(0)
+		if time.Sleep(30 * time.Second); looks.Load() > 0 {
+			t.Errorf("the lease was read %d times", looks.Load())
+		}
+		free()
+	})
 }

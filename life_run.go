@@ -56,6 +56,7 @@ type treeLink struct {
 func (l *life) startChild() {
 	below := &scope{
 		path:        l.spec.ID,
+		owner:       l.Singleton,
 		maxRestarts: l.spec.MaxRestarts,
 		window:      l.spec.Window,
 		logger:      l.logger,

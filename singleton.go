@@ -40,16 +40,17 @@ type Singleton struct {
 	lastSeries failureSeries // as of the end of the last lease
 	lastUntil  time.Time     // this node goes last until then
 
-	mu        sync.Mutex // guards what follows
-	state     State
-	node      string
-	shown     *held // the lease that Status shows; nil without one
-	restarts  int
-	acquired  int
-	conflicts int
-	failures  Failures
-	hung      bool
-	settled   chan struct{} // closed when the child runs here no more; nil unless Move waits for that
+	mu            sync.Mutex // guards what follows
+	state         State
+	node          string
+	shown         *held // the lease that Status shows; nil without one
+	restarts      int
+	acquired      int
+	conflicts     int
+	failures      Failures
+	hung          bool
+	hungFollowers int           // the jobs of this singleton's set that are hung, even from an earlier lease
+	settled       chan struct{} // closed when the child runs here no more; nil unless Move waits for that
 }
 
 // link is an alias, so that the embedded field is not exported.

@@ -85,7 +85,7 @@ func (s *Singleton) Status() Status {
 	held := s.shown
 	status := Status{
 		ID: s.spec.ID, State: s.state, Node: s.node, Restarts: s.restarts, Acquired: s.acquired, Conflicts: s.conflicts,
-		Hung: s.hung,
+		Hung: s.hung || s.hungFollowers > 0,
 	}
 	s.mu.Unlock()
 
@@ -137,11 +137,24 @@ func (s *Singleton) show(state State, h *held) {
 	}
 }
 
-// showHung sets Status.Hung.
-func (s *Singleton) showHung(hung bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.hung = hung
+// showHung sets Status.Hung. The probes know only the singleton of a set, so a job of the set passes it on to that.
+func (l *life) showHung(hung bool) {
+	l.mu.Lock()
+	wasHung := l.hung
+	l.hung = hung
+	l.mu.Unlock()
+	if hung == wasHung || !l.isFollower() {
+		return
+	}
+
+	leader := l.above.owner
+	leader.mu.Lock()
+	defer leader.mu.Unlock()
+	if hung {
+		leader.hungFollowers++
+	} else {
+		leader.hungFollowers--
+	}
 }
 
 // add increments a number that Status or Failures shows.

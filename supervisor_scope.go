@@ -26,6 +26,7 @@ type scope struct {
 	overruns    *overruns
 	stopping    *stoppingChildren
 	singleton   *Singleton // of the child that has this scope, if a supervisor serves it
+	owner       *Singleton // that runs the child that has this scope; nil if a supervisor runs it
 
 	// top is the supervisor at the top of the program, and topStops is closed when that begins to stop.
 	// Both are nil below a singleton.

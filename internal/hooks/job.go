@@ -37,8 +37,8 @@ func (JobService) Serve(context.Context) error {
 
 type followerKey struct{}
 
-// AsFollower returns a context for serving a job whose lease only follows the lease of its crontab. The job's
-// singleton then logs its routine steps at level debug.
+// AsFollower returns a context for serving a job whose lease only follows the lease of its crontab or set. ctx is the
+// context of that singleton's child. The job's singleton then logs its routine steps at level debug.
 func AsFollower(ctx context.Context) context.Context {
 	return context.WithValue(ctx, followerKey{}, true)
 }
