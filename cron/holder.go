@@ -73,7 +73,11 @@ func (h *holder) hold(ctx context.Context) error {
 	h.runCtx = runCtx
 	ctx, leave := context.WithCancelCause(ctx)
 	defer leave(nil)
-	draining.Go(func() { stopRun(h.drain(ctx)) })
+	draining.Add(1) // the deferred leave starts the goroutine at the latest
+	context.AfterFunc(ctx, func() {
+		defer draining.Done()
+		stopRun(h.drain(ctx))
+	})
 	defer func() {
 		if hooks.IsHeld(h.lease) {
 			stopRun(highlander.ErrShutdown)
@@ -110,16 +114,11 @@ func (h *holder) hold(ctx context.Context) error {
 	return err
 }
 
-// drain blocks until the runs have to stop, and returns the cause. If ctx ends for a shutdown or a
-// move, drain then waits for Job.Drain, or until the lease is lost. If ctx ends for any other
+// drain is called when ctx has ended. It blocks until the runs have to stop, and returns the cause. After a
+// shutdown or a move, drain waits for Job.Drain, or until the lease is lost. After any other
 // cause, drain returns at once. drain needs its own goroutine, because the holder's goroutine may
 // be blocked in a save.
 func (h *holder) drain(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-	case <-h.runCtx.Done():
-		return nil
-	}
 	cause := context.Cause(ctx)
 	// Compare with ==, because the other causes of a stop also match ErrShutdown under errors.Is.
 	if cause != highlander.ErrShutdown && cause != highlander.ErrMoved {

@@ -30,7 +30,6 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
-	"sync"
 	"time"
 
 	"highlander"
@@ -175,7 +174,7 @@ func Wrap(c highlander.Cluster, job Job, opts ...highlander.Option) *Scheduler {
 	s := &Scheduler{id: job.ID}
 	spec := highlander.ChildSpec{ID: job.ID}
 	if s.plan, s.invalid = newPlanOn(c, job); s.invalid == nil {
-		s.reportSender, s.resultQueue = newReportSender(c, job.ID), newResultQueue(s.plan)
+		s.reportSender, s.resultQueue = &reportSender{cluster: c, id: job.ID}, newResultQueue(s.plan)
 		service := &service{cluster: c, reportSender: s.reportSender, resultQueue: s.resultQueue}
 		service.latest.Store(s.plan)
 		spec.Service, spec.Shutdown = hooks.JobService{Job: service}, s.plan.Shutdown
@@ -199,15 +198,10 @@ func (s *Scheduler) Serve(ctx context.Context) error {
 	// In a crontab, the reportSender keeps running after ctx has ended, until this node stops
 	// serving the crontab. The crontab cancels ctx when it loses its lease, and that is exactly
 	// when its jobs have unsaved results to send to the next holder.
-	var delivering sync.WaitGroup
-	defer delivering.Wait()
 	senderCtx, stopSender := context.WithCancel(lineOf(ctx).Lifetime())
-	served := make(chan struct{})
-	defer close(served)
-	delivering.Go(func() {
-		defer stopSender()
-		s.reportSender.run(senderCtx, served)
-	})
+	defer stopSender()
+	s.reportSender.begin(senderCtx)
+	defer s.reportSender.wait()
 
 	err := s.singleton.Serve(ctx)
 	if ctx.Err() == nil {
