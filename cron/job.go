@@ -59,7 +59,8 @@ type Job struct {
 	// String method, [Status.Schedule] shows that string.
 	Custom Schedule
 
-	// Zone is the time zone of the schedule; UTC if nil.
+	// Zone is the time zone of the schedule; UTC if nil. If only the zone changes, a daily or rarer tick keeps its
+	// local date, so no day or month gets two runs, or none. A new Schedule applies from the change on.
 	Zone *time.Location
 
 	// Run does the work of one tick. Required. TickOf(ctx) returns the tick, and

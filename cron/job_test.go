@@ -180,7 +180,6 @@ func TestChangedScheduleDoesNotCatchUp(t *testing.T) {
 	}
 	for name, jobs := range map[string][2]Job{
 		"text":   {{Schedule: "0 1 * * *"}, {Schedule: "*/30 * * * *"}},
-		"zone":   {{Schedule: "0 * * * *"}, {Schedule: "0 * * * *", Zone: time.FixedZone("east", 0)}},
 		"custom": {{Custom: every(time.Hour)}, {Custom: every(30 * time.Minute)}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -85,10 +85,17 @@ func (m *stateMachine) noteEdit(now time.Time) {
 // does not continue old retries.
 func (m *stateMachine) join(j *cronline.Join) {
 	m.endRetries()
+	before := m.state
 	if former, err := decodeState(j.Former); err == nil {
+		before = former
 		m.inherit(former)
 		m.dropRunsStartedBy(former)
 		m.LineKey = j.Key[:]
+	}
+	if before.Digest == m.plan.digest {
+		m.NotBefore = before.NotBefore
+	} else {
+		m.NotBefore = before.nextTickInZoneOf(m.plan)
 	}
 
 	// If this node has served the job under another id until now, an @reboot job has already made

@@ -64,7 +64,7 @@ func (m *stateMachine) beginPause(now time.Time, byCrontab bool) {
 // endPause ends the pause as of the given time. The ticks up to then do not run.
 func (m *stateMachine) endPause(at time.Time) {
 	last := m.Last
-	if ticks := ticksIn(m.plan.schedule, m.Last, at); ticks.Count > 0 {
+	if ticks := ticksIn(m.plan.schedule, m.handledUntil(), at); ticks.Count > 0 {
 		m.log.Info("ticks fell into a pause, and do not run", "tick", m.format(ticks.First), "ticks", ticks.Count)
 		m.count(countPaused, ticks.Count)
 		m.PausedTicks = storedRange{milliOf(ticks.First), milliOf(ticks.Last), ticks.Count}
@@ -100,13 +100,6 @@ func (m *stateMachine) followPauses(now time.Time, crontab cronline.Pause) {
 	case m.Paused:
 		m.endPause(end.Add(-time.Nanosecond))
 	}
-}
-
-func latestOf(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }
 
 // noteCrontabPause records when an operator has paused or resumed the job's crontab.

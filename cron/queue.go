@@ -88,7 +88,7 @@ func (m *stateMachine) missQueuedTicks(now time.Time) bool {
 	if !waits || !isDue(m.Next, now) {
 		return false
 	}
-	count, latest := ticksBetween(m.plan.schedule, m.Last, now)
+	count, latest := ticksBetween(m.plan.schedule, m.handledUntil(), now)
 	if count > 0 {
 		m.recordNotRun(Missed, m.Next, count)
 		m.setLast(m.plan, latest)
@@ -140,7 +140,7 @@ func (m *stateMachine) nextRunToAnnounce(now time.Time) (runs []cronline.Announc
 	if m.Next.IsZero() {
 		return runs
 	}
-	if count, latest := ticksBetween(m.plan.schedule, m.Last, now); count > 0 {
+	if count, latest := ticksBetween(m.plan.schedule, m.handledUntil(), now); count > 0 {
 		return append(runs, cronline.AnnouncedRun{Tick: latest})
 	}
 	return append(runs, cronline.AnnouncedRun{Tick: m.Next})
