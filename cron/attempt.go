@@ -176,7 +176,11 @@ func (h *holder) startAttempt(ctx context.Context) error {
 	h.attempted = true
 	h.markStarted(wallClock())
 	h.log.Info("run started", "tick", h.format(h.Run.Tick.time()), "attempt", h.Run.Attempts, "token", h.lease.Token())
-	h.attempts = append(h.attempts, h.plan.startAttempt(h.runCtx, *h.Run, h.queueClient.transferSlot(), h.calls, func() {
+	slot := h.queueClient.transferSlot()
+	if h.runsFunctions { // a command reports its start itself
+		slot.Started()
+	}
+	h.attempts = append(h.attempts, h.plan.startAttempt(h.runCtx, *h.Run, slot, h.calls, func() {
 		select {
 		case h.attemptEnded <- struct{}{}:
 		default:
@@ -267,7 +271,7 @@ func (h *holder) explainLoss(end attemptEnd) attemptEnd {
 func (h *holder) explainDrain(end attemptEnd) attemptEnd {
 	if cause := context.Cause(h.runCtx); h.drained.Load() && cause != nil && end.cause == cause.Error() {
 		setting := "--drain"
-		if h.runsFunctions() {
+		if h.runsFunctions {
 			setting = "Job.Drain"
 		}
 		end.cause += fmt.Sprintf("; the run outlasted %s of %v", setting, h.plan.Drain)

@@ -18,7 +18,7 @@ import (
 // stopped it.
 func (h *holder) hangsAt(c call) time.Time {
 	switch {
-	case c.ToldAt.IsZero(), !h.runsFunctions(), !slices.Contains(h.attempts, c.attempt): // the last only supervises daemons
+	case c.ToldAt.IsZero(), !h.runsFunctions, !slices.Contains(h.attempts, c.attempt): // the last only supervises daemons
 		return time.Time{}
 	case c.attempt.isStoppedByOperator, errors.Is(c.cause, ErrTimeout):
 		return c.ToldAt.Add(h.control.Shutdown)

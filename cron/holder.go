@@ -57,13 +57,6 @@ type holder struct {
 	hasHang       bool           // reportHangs has told the singleton of a run that hangs
 }
 
-// runsFunctions reports whether the job's runs are calls in a Go program. Those of a crontab are commands, which a
-// guard kills. The command serves even a single job as a crontab.
-func (h *holder) runsFunctions() bool {
-	_, isOfProgram := h.line.(standalone)
-	return isOfProgram
-}
-
 // hold serves the job until ctx ends or the job cannot continue on this node. It returns only when
 // all runs and daemons have ended, because the lease is released afterwards.
 func (h *holder) hold(ctx context.Context) error {
@@ -436,7 +429,7 @@ func (h *holder) save(ctx context.Context) error {
 		return fmt.Errorf("save the job's state: %w", err)
 	}
 	h.queueClient.noteSave(time.Since(begin))
-	if h.runsFunctions() {
+	if h.runsFunctions {
 		h.control.SetNextStart(h.nextStartElsewhere(wallClock()))
 	}
 	h.markSaved()

@@ -194,7 +194,9 @@ func (s *Scheduler) Serve(ctx context.Context) error {
 	if s.invalid != nil {
 		return s.invalid
 	}
-	s.plan.logSchedule()
+	if lineOf(ctx).Spec().ListedBefore.IsZero() { // a set may have thousands of jobs
+		s.plan.logSchedule()
+	}
 
 	// In a crontab, the reportSender keeps running after ctx has ended, until this node stops
 	// serving the crontab. The crontab cancels ctx when it loses its lease, and that is exactly
@@ -247,7 +249,7 @@ func newPlan(job Job) (*plan, error) {
 	}
 	p := &plan{Job: job}
 	p.Zone = cmp.Or(job.Zone, time.UTC)
-	if err := cmp.Or(job.validate(), p.setSchedule()); err != nil {
+	if err := cmp.Or(job.validateFields(), p.setSchedule()); err != nil {
 		return nil, fmt.Errorf("cron: job %q: %w", job.ID, err)
 	}
 
@@ -258,7 +260,14 @@ func newPlan(job Job) (*plan, error) {
 	return p, nil
 }
 
-func (j Job) validate() error {
+// Validate returns the error that [Scheduler.Serve] would return for an invalid job, or nil. Call it before you store
+// a job that a user has entered.
+func (j Job) Validate() error {
+	_, err := newPlan(j)
+	return err
+}
+
+func (j Job) validateFields() error {
 	switch {
 	case j.Run == nil:
 		return errors.New("Job.Run is nil; a job needs one")

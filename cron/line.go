@@ -45,7 +45,7 @@ func (s standalone) Lifetime() context.Context                 { return s.lifeti
 // crontab.
 func (h *holder) followLine(now time.Time, spec cronline.Spec[Job]) {
 	before := h.plan
-	h.plan, h.dateZone = h.planFor(spec), spec.DateZone
+	h.plan, h.dateZone, h.listedBefore = h.planFor(spec), spec.DateZone, spec.ListedBefore
 
 	if h.Origin != spec.Origin {
 		h.Origin = spec.Origin
@@ -54,6 +54,9 @@ func (h *holder) followLine(now time.Time, spec cronline.Spec[Job]) {
 	if spec.Join != nil && spec.Join != h.joined {
 		h.join(spec.Join)
 		h.joined = spec.Join
+		if !spec.ListedBefore.IsZero() {
+			h.skipToLatestTick(now)
+		}
 		if failing := spec.Join.Failing; failing != nil {
 			h.control.InheritFailures(*failing)
 		}
@@ -61,6 +64,10 @@ func (h *holder) followLine(now time.Time, spec cronline.Spec[Job]) {
 	if h.plan != before {
 		h.adoptSchedule(now)
 		h.takeOverRunPending = h.takeOverRunPending && h.plan.kind.RunsAtTakeOver
+	}
+	if spec.IsUnlisted {
+		h.missQueuedTicks(now)
+		h.endRetries()
 	}
 	h.noteEdit(now)
 	h.followPauses(now, spec.Pause)

@@ -37,9 +37,7 @@ func (m *stateMachine) queueBehindOthers(now, tick time.Time, count int64) bool 
 		m.recordNotRun(Missed, m.Next, count-1)
 		m.setLast(m.plan, tick.Add(-time.Nanosecond))
 	}
-	// Showing the tick as queued in the status costs a save, so a wait of less than LateAfter is
-	// not shown.
-	if replacesQueued || now.Sub(tick) >= cronline.LateAfter {
+	if replacesQueued || now.Sub(tick) >= m.queueClient.showAfter {
 		m.markQueued(tick)
 	}
 	if m.plan.MaxLate > 0 {
@@ -75,7 +73,9 @@ func (m *stateMachine) requeueIfLate(now time.Time) bool {
 // markQueued records in the state, for the status, that the due tick is waiting in the queue.
 func (m *stateMachine) markQueued(tick time.Time) {
 	if !m.isQueued() {
-		m.log.Info("run is queued behind other runs of its crontab", "tick", m.format(tick))
+		if !m.runsFunctions { // a set may queue thousands
+			m.log.Info("run is queued behind other runs of its crontab", "tick", m.format(tick))
+		}
 		m.Queued = milliOf(m.Next)
 		m.changed = true
 	}

@@ -12,6 +12,9 @@ import (
 type queueClient struct {
 	queue cronline.Queue
 
+	// showAfter is how long after its tick a waiting run is shown as queued, which costs a save.
+	showAfter time.Duration
+
 	slot       cronline.Slot   // the queue's permission for the prepared attempt, until that attempt starts
 	returned   []cronline.Slot // slots of ended attempts, which releaseSlots will give to the queue
 	askAgainAt time.Time       // zero unless the job is waiting in the queue
@@ -22,6 +25,15 @@ type queueClient struct {
 	// spare an on-time run that extra wait, waiting for a slot does not set late.
 	tick time.Time
 	late bool
+}
+
+// newQueueClient returns the client of a job. In a set, thousands of runs may wait for seconds only to be saved, and
+// a second save for each would double that time.
+func newQueueClient(line cronline.Line[Job]) queueClient {
+	if line.Spec().IsCommand {
+		return queueClient{queue: line, showAfter: cronline.LateAfter}
+	}
+	return queueClient{queue: line, showAfter: clockCheckInterval}
 }
 
 func (c *queueClient) isWaiting() bool { return !c.askAgainAt.IsZero() }
@@ -58,10 +70,10 @@ func (c *queueClient) takeSlot(now, tick time.Time) bool {
 		return true
 	}
 	c.askAgainAt = now.Add(clockCheckInterval)
-	// Ask again LateAfter after the tick. Until then, the queue may reserve free slots for jobs
-	// higher up in the crontab that are due and have not asked yet, and it sends no notification
+	// Ask again when the wait is to be shown. Until then, the queue of a crontab may reserve free slots
+	// for jobs higher up that are due and have not asked yet, and it sends no notification
 	// when that reservation ends.
-	c.askAgainBy(now, tick.Add(cronline.LateAfter))
+	c.askAgainBy(now, tick.Add(c.showAfter))
 	return false
 }
 

@@ -46,7 +46,9 @@ func (s *Set) wrapName() *highlander.Singleton {
 type nameService struct{ set *Set }
 
 // DrainTime implements [hooks.Job].
-func (nameService) DrainTime() time.Duration { return nameDrainTime }
+func (n nameService) DrainTime() time.Duration {
+	return nameDrainTime + time.Duration(n.set.longestStop.Load())
+}
 
 // OldestCall implements [hooks.Job].
 func (nameService) OldestCall() (_ hooks.Call, found bool) { return hooks.Call{}, false }
@@ -56,6 +58,9 @@ func (n nameService) Serve(ctx context.Context, control hooks.Control) error {
 	lease, _ := highlander.FromContext(ctx)
 	badDisk := make(diskErrors, 1)
 	options := []highlander.Option{highlander.WithObserver(badDisk.observe)}
+	if control.Exit != nil && n.set.List != nil {
+		options = append(options, highlander.WithExitOnOverrun())
+	}
 	h := &nameHolder{
 		group:      newGroup(hooks.AsFollower(ctx), n.set, nameLease{Pinner: control, lease: lease}, options),
 		badDisk:    badDisk,
@@ -69,7 +74,11 @@ func (n nameService) Serve(ctx context.Context, control hooks.Control) error {
 	if h.checkInterval = control.EligibilityInterval; h.checkInterval > 0 {
 		defer h.startChecks(ctx, control.CheckEligibility)()
 	}
-	if err := h.hold(ctx); ctx.Err() == nil {
+	hold := h.hold
+	if n.set.List != nil {
+		hold = (&listHolder{nameHolder: h}).hold
+	}
+	if err := hold(ctx); ctx.Err() == nil {
 		return err
 	}
 	return nil
@@ -97,6 +106,10 @@ type nameHolder struct {
 	checkInterval time.Duration    // the longest wait before a failed eligibility check is repeated
 	failingSince  time.Time        // zero unless this holder has published a failed check
 	recheckAt     <-chan time.Time // nil unless this holder has published a failed check
+	failedCheck   error            // set if this holder gives the crontab up because of the check
+
+	savePause func(context.Context) error // writes the checkpoint after the pause has changed
+	retireAt  time.Time
 
 	saved      joinedJobs           // the jobs that the crontab's checkpoint lists
 	savedPause cronline.Pause       // the pause in the crontab's checkpoint
@@ -128,21 +141,21 @@ func (h *nameHolder) hold(ctx context.Context) error {
 	}
 	h.savedPause, _ = cronline.CutPause(data)
 	h.pause.Store(new(h.savedPause.At(time.Now())))
+	h.savePause = func(ctx context.Context) error { return h.save(ctx, h.saved) }
 
-	var failedCheck error
-	defer func() { h.end(cmp.Or(context.Cause(ctx), failedCheck)) }()
+	defer func() { h.end(cmp.Or(context.Cause(ctx), h.failedCheck)) }()
 	hooks.SetStuck(ctx, h.set.reloadError())
 	err = h.activateLatest(ctx)
-	retireAt := time.Now()
+	h.retireAt = time.Now()
 	for err == nil {
 		select {
 		case <-h.set.updated:
-			err, retireAt = h.activateLatest(ctx), time.Now()
+			err, h.retireAt = h.activateLatest(ctx), time.Now()
 		case <-h.set.reloaded:
 			hooks.SetStuck(ctx, h.set.reloadError())
 		case <-h.changed:
 			if slices.ContainsFunc(h.jobs, func(job Job) bool { return h.isReadyToRename(job.ID) }) {
-				err, retireAt = h.activate(ctx), time.Now()
+				err, h.retireAt = h.activate(ctx), time.Now()
 			} else {
 				err = h.save(ctx, h.joinedJobs())
 			}
@@ -151,14 +164,13 @@ func (h *nameHolder) hold(ctx context.Context) error {
 		case <-h.pauseEnd():
 			err = h.setPause(ctx, h.pause.Load().At(time.Now()))
 		case <-h.failed:
-			failedCheck = h.recheck(ctx)
-			err = failedCheck
+			err = h.handleFailure(ctx)
 		case <-h.recheckAt:
 			notify(h.failed)
 		case cause := <-h.badDisk:
 			err = h.leaveBadDisk(ctx, cause)
-		case <-time.After(time.Until(retireAt)):
-			retireAt = time.Now().Add(h.retire(ctx))
+		case <-time.After(time.Until(h.retireAt)):
+			h.retireAt = time.Now().Add(h.retire(ctx))
 		case <-ctx.Done():
 			return nil
 		}

@@ -28,7 +28,8 @@ type Job struct {
 	// crontab on different nodes. Only a hash is published: see hooks.CrontabCopy.Digest.
 	Definition string
 
-	index int // the job's position in the argument of [Set.Update]
+	index        int       // the job's position in the argument of [Set.Update], or in the list
+	listedBefore time.Time // see [cronline.Spec.ListedBefore]
 
 	// inSet derives these fields from the exported fields and the crontab's name.
 	origin   cronline.Origin

@@ -48,6 +48,7 @@ func newLine(g *group, scheduler *cron.Scheduler, stop context.CancelCauseFunc) 
 	l := &line{group: g, scheduler: scheduler, stop: stop, changed: make(chan struct{}, 1), released: make(chan struct{})}
 	l.slotFreed = make(chan struct{}, 1)
 	l.left.L = &l.mu
+	l.spec.IsCommand = g.set.List == nil
 	return l
 }
 
@@ -66,17 +67,33 @@ func (l *line) open(job Job, join *cronline.Join) bool {
 	}
 
 	l.index.Store(int64(job.index))
-	if l.closed || l.spec.Job == nil {
+	isStarting := l.closed || l.spec.Job == nil
+	if isStarting {
 		l.group.queue.announce(l, unknownRuns())
 	}
-	l.closed, l.readyToRename = false, false
-	l.spec.Job = &job.Job
-	l.spec.Origin, l.spec.DateZone = job.origin, job.DateZone
+	// A job reads its settings before each attempt, so most of the thousands of jobs of a set can sleep on.
+	if isStarting || l.spec.IsCommand || !hasSameTicks(*l.spec.Job, job.Job) {
+		notify(l.changed)
+	}
+	l.closed, l.readyToRename, l.spec.IsUnlisted = false, false, false
+	l.spec.Job = new(job.Job)
+	l.spec.Origin, l.spec.DateZone, l.spec.ListedBefore = job.origin, job.DateZone, job.listedBefore
 	if join != nil {
 		l.spec.Join = join
 	}
-	notify(l.changed)
 	return true
+}
+
+func hasSameTicks(a, b cron.Job) bool {
+	return a.Schedule == b.Schedule && a.Custom == nil && b.Custom == nil && a.Zone.String() == b.Zone.String()
+}
+
+// unlist tells the job that its set no longer has it. The caller then closes l.
+func (l *line) unlist() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.spec.IsUnlisted = true
+	notify(l.changed)
 }
 
 // close keeps the job from starting further runs, and returns what isOpen returned before the call.
@@ -279,16 +296,14 @@ func (l *line) Announce(runs []cronline.AnnouncedRun, waiting bool) {
 }
 
 func (l *line) DelayForEarlierRuns(tick time.Time) time.Duration {
-	// The jobs of a crontab without a name may run on different nodes, so this node cannot order
-	// them.
-	if l.group.set.Name == "" {
+	if !l.group.set.ordersLateRuns() {
 		return 0
 	}
 	return l.group.queue.delayFor(l, tick)
 }
 
 func (l *line) DroppedBefore(tick time.Time) string {
-	if l.group.set.Name == "" { // as in DelayForEarlierRuns
+	if !l.group.set.ordersLateRuns() {
 		return ""
 	}
 	return l.group.queue.droppedBefore(l, tick)

@@ -111,6 +111,12 @@ func (h *nameHolder) startChecks(ctx context.Context, check func(context.Context
 	}
 }
 
+// handleFailure calls recheck, and notes its result as the cause with which the jobs stop.
+func (h *nameHolder) handleFailure(ctx context.Context) error {
+	h.failedCheck = h.recheck(ctx)
+	return h.failedCheck
+}
+
 // recheck repeats the check after a failed attempt or a failed check. It returns the check's error if the crontab
 // should leave this node.
 //
@@ -130,7 +136,7 @@ func (h *nameHolder) recheck(ctx context.Context) error {
 	if h.failingSince.IsZero() && ctx.Err() == nil { // only the first error is published, because each new text costs a write
 		h.failingSince = time.Now()
 		cause := errors.Unwrap(err)
-		h.log.Warn("eligibility check failed, starting no runs until it passes or the crontab has moved", "error", cause)
+		h.log.Warn("eligibility check failed, starting no runs until it passes or the "+h.set.noun()+" has moved", "error", cause)
 		hooks.NodeOf(h.set.cluster).SetIneligible(h.set.Name, cause)
 	}
 

@@ -21,7 +21,7 @@ func (h *nameHolder) handleMessage(ctx context.Context, message string) error {
 		return nil
 	}
 
-	h.log.Info("the crontab got a request", "paused", pause.IsOn)
+	h.log.Info("the "+h.set.noun()+" got a request", "paused", pause.IsOn)
 	return h.setPause(ctx, pause)
 }
 
@@ -44,5 +44,5 @@ func (h *nameHolder) setPause(ctx context.Context, pause cronline.Pause) error {
 		// saved.
 		l.awaitLeave()
 	}
-	return h.save(ctx, h.saved)
+	return h.savePause(ctx)
 }

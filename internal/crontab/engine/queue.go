@@ -33,15 +33,20 @@ const announcementTimeout = 15 * time.Second
 type queue struct {
 	maxRuns int // no limit if zero
 
+	// ofFunctions is true for the queue of a set. Its jobs do not depend on each other, so they wait only for slots.
+	// The queue then keeps no announcements, and its work for a run does not grow with the number of jobs.
+	ofFunctions bool
+
 	mu            sync.Mutex
 	announcements map[*line]announcement // the key nil stands for the jobs that nameHolder.activate is about to serve
 	waiters       map[*line]*waiter
-	taken         int // how many slots (permissions to make an attempt) are in use
-	starting      int // how many of those attempts have not started their commands yet
+	order         []*waiter // the values of waiters, sorted by position
+	taken         int       // how many slots (permissions to make an attempt) are in use
+	starting      int       // how many of those attempts have not started their commands yet
 }
 
-func newQueue(maxRuns int) *queue {
-	return &queue{maxRuns: maxRuns, announcements: map[*line]announcement{}, waiters: map[*line]*waiter{}}
+func newQueue(maxRuns int, ofFunctions bool) *queue {
+	return &queue{maxRuns: maxRuns, ofFunctions: ofFunctions, announcements: map[*line]announcement{}, waiters: map[*line]*waiter{}}
 }
 
 // waiter is a job that has asked to start a run, and is waiting for other jobs' runs of earlier
@@ -83,10 +88,25 @@ func (q *queue) announce(l *line, runs []cronline.AnnouncedRun) {
 func (q *queue) leave(l *line) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.waiters[l] != nil {
-		delete(q.waiters, l)
+	if w := q.waiters[l]; w != nil {
+		q.remove(w)
 		q.wakeFirst()
 	}
+}
+
+// remove takes w out of the queue. The caller must hold q.mu.
+func (q *queue) remove(w *waiter) {
+	delete(q.waiters, w.line)
+	i := q.firstAt(w.position)
+	i += slices.Index(q.order[i:], w)
+	copy(q.order[1:], q.order[:i]) // most waiters leave near the front
+	q.order[0], q.order = nil, q.order[1:]
+}
+
+// firstAt returns the index in q.order of the first waiter that is not before p.
+func (q *queue) firstAt(p position) int {
+	i, _ := slices.BinarySearchFunc(q.order, p, func(w *waiter, p position) int { return w.position.compare(p) })
+	return i
 }
 
 // announceIfUnknown records the current and next runs of the job l, as announce does, but only if
@@ -114,6 +134,9 @@ func (q *queue) keepValid(l *line) {
 // replace implements announce, and wakes the jobs that were waiting for the previous runs of l. The
 // caller must hold q.mu.
 func (q *queue) replace(l *line, runs []cronline.AnnouncedRun) {
+	if q.ofFunctions {
+		return
+	}
 	if !slices.Equal(q.announcements[l].runs, runs) {
 		for _, w := range q.waiters {
 			if w.delayed && w.delayedBy == l {
@@ -137,6 +160,7 @@ func (q *queue) waiterFor(l *line, tick time.Time) *waiter {
 	if w == nil {
 		w = &waiter{line: l, position: l.positionOf(tick)}
 		q.waiters[l] = w
+		q.order = slices.Insert(q.order, q.firstAt(w.position), w)
 	}
 	if !w.tick.Equal(tick) {
 		w.tick, w.late = tick, false

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"highlander/internal/crontab/cronline"
@@ -14,6 +15,10 @@ import (
 // a second.
 const maxStarting = 8
 
+// maxStartingFunctions replaces maxStarting in a set, where a start costs little more than its save. It lets the
+// saves fill the batches in which a node writes to its server.
+const maxStartingFunctions = 500
+
 // position orders the runs that wait for a slot: by tick, and then by the order of the jobs in the
 // crontab.
 type position struct {
@@ -21,20 +26,23 @@ type position struct {
 	index int64 // the job's position in the crontab
 }
 
-func (p position) isBefore(other position) bool {
-	return cmp.Or(p.tick.Compare(other.tick), cmp.Compare(p.index, other.index)) < 0
+func (p position) compare(other position) int {
+	return cmp.Or(p.tick.Compare(other.tick), cmp.Compare(p.index, other.index))
 }
+
+func (p position) isBefore(other position) bool { return p.compare(other) < 0 }
 
 // takeSlot returns a slot for the run of l for tick. If l has to wait, takeSlot returns nil, and
 // the queue notifies l when a slot is available for it.
 func (q *queue) takeSlot(l *line, tick time.Time) cronline.Slot {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !q.hasSlotFor(q.waiterFor(l, tick)) {
+	w := q.waiterFor(l, tick)
+	if !q.hasSlotFor(w) {
 		return nil
 	}
 
-	delete(q.waiters, l)
+	q.remove(w)
 	l.slots.Add(1)
 	q.taken++
 	q.starting++
@@ -44,6 +52,9 @@ func (q *queue) takeSlot(l *line, tick time.Time) cronline.Slot {
 
 func (q *queue) freeSlots() int {
 	free := maxStarting - q.starting
+	if q.ofFunctions {
+		free = maxStartingFunctions - q.starting
+	}
 	if q.maxRuns > 0 {
 		return min(free, q.maxRuns-q.taken)
 	}
@@ -54,7 +65,7 @@ func (q *queue) freeSlots() int {
 // queue have taken theirs.
 func (q *queue) hasSlotFor(w *waiter) bool {
 	free := q.freeSlots()
-	for _, other := range q.waiters {
+	for _, other := range q.order[:q.firstAt(w.position)] {
 		if free <= 0 {
 			return false
 		}
@@ -102,14 +113,9 @@ func (q *queue) wakeFirst() {
 	if q.freeSlots() <= 0 {
 		return
 	}
-	var first *waiter
-	for _, w := range q.waiters {
-		if !w.delayed && (first == nil || w.position.isBefore(first.position)) {
-			first = w
-		}
-	}
-	if first != nil && q.hasSlotFor(first) {
-		notify(first.line.changed)
+	first := slices.IndexFunc(q.order, func(w *waiter) bool { return !w.delayed })
+	if first >= 0 && q.hasSlotFor(q.order[first]) {
+		notify(q.order[first].line.changed)
 	}
 }
 

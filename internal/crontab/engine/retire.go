@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
+	"sync"
 	"time"
 
 	"highlander"
@@ -15,6 +17,9 @@ import (
 // no such records are known to be left. The search is needed because, in an embedded cluster, a
 // former holder that was frozen can bring back the records of removed jobs when it wakes.
 const reviewInterval = 30 * time.Second
+
+// maxForgetCalls limits the concurrent calls of Forget, so that they do not crowd out renewals.
+const maxForgetCalls = 16
 
 // retire deletes from the cluster the records of removed jobs whose last runs have ended, and
 // starts serving the @reboot jobs that replace them, which had to wait for that. It returns how
@@ -56,10 +61,24 @@ func (h *nameHolder) retire(ctx context.Context) time.Duration {
 		}
 	}
 
-	maps.DeleteFunc(remaining, func(id string, last removedJob) bool {
+	ready := slices.DeleteFunc(slices.Sorted(maps.Keys(remaining)), func(id string) bool {
 		_, awaitsSuccessor := h.successors[id]
-		return !held[id] && !awaitsSuccessor && !last.mayBeAwaited() && h.forget(ctx, id, last)
+		return held[id] || awaitsSuccessor || remaining[id].mayBeAwaited()
 	})
+	for batch := range slices.Chunk(ready, maxForgetCalls) {
+		var calls sync.WaitGroup
+		isGone := make([]bool, len(batch))
+		for i, id := range batch {
+			last := remaining[id]
+			calls.Go(func() { isGone[i] = ctx.Err() == nil && h.forget(ctx, id, last) })
+		}
+		calls.Wait()
+		for i, id := range batch {
+			if isGone[i] {
+				delete(remaining, id)
+			}
+		}
+	}
 	maps.DeleteFunc(h.closed, func(id string, _ bool) bool { _, ok := remaining[id]; return !ok })
 	if len(remaining) > 0 {
 		return h.pauses.Next()
@@ -89,9 +108,9 @@ func (h *nameHolder) forget(ctx context.Context, id string, last removedJob) boo
 	// its last run was interrupted. That is not needed for a job that has only changed its id,
 	// because its history continues under its new id.
 	if run, ok := last.unfinishedRun(); ok && last.origin.NewID == "" {
-		h.log.Warn("the last run of a job that is no longer in the crontab was interrupted", "job", id, "tick", run.Tick.Format(time.RFC3339), "ran_on", run.Node)
+		h.log.Warn("the last run of a job that is no longer in the "+h.set.noun()+" was interrupted", "job", id, "tick", run.Tick.Format(time.RFC3339), "ran_on", run.Node)
 	}
-	h.log.Info("a job that is no longer in the crontab is retired", "job", id, "paused", last.status.Paused)
+	h.log.Info("a job that is no longer in the "+h.set.noun()+" is retired", "job", id, "paused", last.status.Paused)
 	return true
 }
 

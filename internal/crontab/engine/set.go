@@ -5,6 +5,8 @@
 // serves all jobs, under the ids NAME/ID. A version is the list of jobs in one copy of the crontab;
 // the active version is the version that the holder of the name lease serves.
 //
+// The sets of package jobset are named sets whose jobs come from Config.List, and not from a crontab: see listHolder.
+//
 // See docs/design/life-of-a-tick.md for the queue of runs, and for how one version replaces
 // another.
 package engine
@@ -17,6 +19,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"highlander"
@@ -39,6 +42,9 @@ type Config struct {
 	// before each attempt and after a failed one: see nodeCheck.
 	Options []highlander.Option
 
+	// List, if set, returns the jobs, in place of [Set.Update]. It needs a Name.
+	List func(context.Context) ([]cron.Job, error)
+
 	// OnChange, if set, is called with the singletons and schedulers that this node should monitor,
 	// at the start and whenever they change. Calls do not overlap.
 	OnChange func([]*highlander.Singleton, []*cron.Scheduler)
@@ -57,9 +63,13 @@ type Set struct {
 	fail     context.CancelCauseFunc // ends Serve with the error of a job
 	serving  sync.WaitGroup          // counts the running Serve calls of all jobs
 
-	// handedOverAt is when the crontab last left this node because of a disk error. Only the goroutine of the
-	// nameHolder uses it.
-	handedOverAt time.Time
+	overrun     context.Context
+	noteOverrun context.CancelCauseFunc
+	longestStop atomic.Int64 // a time.Duration: the longest Drain and Shutdown of any listed job so far
+
+	// Only the goroutine of the nameHolder uses these fields.
+	handedOverAt time.Time // when the crontab last left this node because of a disk error
+	lastCall     *listCall // may have outlasted its time-out, or its holder
 
 	updated chan struct{} // signaled when jobs has changed
 	mu      sync.Mutex
@@ -76,9 +86,13 @@ type Set struct {
 // New returns a Set without jobs. Call [Set.Update] before [Set.Serve], because a named crontab
 // deletes from the cluster the records of all jobs that it does not have.
 func New(c highlander.Cluster, cfg Config) *Set {
-	s := &Set{Config: cfg, cluster: c, queue: newQueue(cfg.MaxRuns), updated: make(chan struct{}, 1), reloaded: make(chan struct{}, 1)}
+	s := &Set{Config: cfg, cluster: c, updated: make(chan struct{}, 1), reloaded: make(chan struct{}, 1)}
+	s.queue = newQueue(cfg.MaxRuns, cfg.List != nil)
+	s.overrun, s.noteOverrun = context.WithCancelCause(context.Background())
 	s.Logger = async.Logger(cfg.Logger)
-	s.setHint = hooks.NodeOf(c).NewHintPart()
+	if s.List == nil {
+		s.setHint = hooks.NodeOf(c).NewHintPart()
+	}
 	if s.Name != "" {
 		s.singleton = s.wrapName()
 	}
@@ -173,8 +187,8 @@ func (s *Set) version() []Job {
 }
 
 // Serve serves the jobs until ctx ends, and returns nil when their runs have ended. It returns an
-// error if the singleton of the crontab's name lease, or of any job, fails permanently. Call it
-// once.
+// error if the singleton of the crontab's name lease, or of any job, fails permanently. Calls
+// must not overlap.
 func (s *Set) Serve(ctx context.Context) error {
 	s.lifetime, s.fail = context.WithCancelCause(ctx)
 	defer s.serving.Wait()
@@ -191,7 +205,29 @@ func (s *Set) Serve(ctx context.Context) error {
 	return nil
 }
 
+// Singleton returns the singleton that holds the name lease, or nil if the set has no name.
+func (s *Set) Singleton() *highlander.Singleton { return s.singleton }
+
+// Overrun returns a context that ends with the first highlander.ErrOverrun of a job as its cause, even during a
+// shutdown. Serve returns only after the other runs have drained.
+func (s *Set) Overrun() context.Context { return s.overrun }
+
+// ordersLateRuns reports whether a late run waits for the runs of earlier ticks. The jobs of a crontab without a name
+// may run on different nodes, so this node cannot order them, and listed jobs do not depend on each other.
+func (s *Set) ordersLateRuns() bool { return s.Name != "" && s.List == nil }
+
+// noun returns what the log calls s.
+func (s *Set) noun() string {
+	if s.List != nil {
+		return "set"
+	}
+	return "crontab"
+}
+
 func (s *Set) failUnlessShutDown(err error) {
+	if errors.Is(err, highlander.ErrOverrun) {
+		s.noteOverrun(err)
+	}
 	if !errors.Is(err, highlander.ErrShutdown) {
 		s.fail(err)
 	}
