@@ -22,7 +22,8 @@ type attemptEnd struct {
 	outcome    Outcome
 	took       time.Duration
 	cause      string
-	byOperator bool // an operator stopped the attempt: see [cronline.ErrStopped]
+	err        error // what Job.Run returned; nil if the attempt ran on another node
+	byOperator bool  // an operator stopped the attempt: see [cronline.ErrStopped]
 	background Background
 	detached   bool // Job.Run continues, only to supervise daemons: see [cronline.Detach]
 	evidence   hooks.Evidence
@@ -114,6 +115,7 @@ func (p *plan) runOnce(ctx context.Context, run func(context.Context) error, cal
 			outcome:    outcome,
 			took:       time.Since(started),
 			cause:      safeerr.HidePasswords(cause),
+			err:        err,
 			byOperator: errors.Is(stopped, cronline.ErrStopped),
 			background: background,
 			detached:   detached,
@@ -124,8 +126,9 @@ func (p *plan) runOnce(ctx context.Context, run func(context.Context) error, cal
 	err := errors.New("the run called runtime.Goexit, as t.FailNow does")
 	defer func() {
 		if value := recover(); value != nil {
-			err = &highlander.PanicError{Value: value}
-			p.Logger.Error("run panicked", "id", p.ID, "error", err, "stack", string(debug.Stack()))
+			stack := debug.Stack()
+			err = &highlander.PanicError{Value: value, Stack: stack}
+			p.Logger.Error("run panicked", "id", p.ID, "error", err, "stack", string(stack))
 		}
 		if !detached {
 			end(err, "")

@@ -56,7 +56,7 @@ func (h *holder) reportHangs(ctx context.Context) {
 		h.log.Error("run does not return; kill and restart this process", "tick", h.format(c.Tick), "error", end.cause)
 		run := a.run
 		run.setEnd(end)
-		h.recorded = append(h.recorded, h.resultOf(run))
+		h.noteResult(&run)
 		h.announceResults()
 		a.hangOutcome = end.outcome
 		if h.control.Exit != nil {

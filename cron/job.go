@@ -118,6 +118,7 @@ type Job struct {
 	// OnResult is called with the final result of each run, and with missed and skipped ticks, on the
 	// holder that has saved the result. The calls come in order, from another goroutine, so they
 	// cannot delay a run. At a shutdown, Serve waits for them for up to five seconds.
+	// The result has the job's ID, the error of a failure in Err, and its Tick in the job's Zone.
 	//
 	// A result is not repeated, so there is no call if the holder dies or loses its server just as
 	// it saves the result. An interrupted run can get a second result, if its node later reports how

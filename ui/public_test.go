@@ -23,7 +23,7 @@ var publicTexts = strings.Fields(`
 	MemberWarnings.Quorum MemberWarnings.Folder MemberWarnings.Port
 	row.ID row.Meta row.Next row.Problem row.Severity row.ForgetCommand row.State
 	span.Node span.TokenString gap.Cause Failure.Node LeaseEnd.Node LeaseEnd.Reason LeaseEnd.Server
-	Status.Schedule Status.Zone Status.Crontab Status.File Result.Outcome Result.Node Result.Background`)
+	Status.Schedule Status.Zone Status.Crontab Status.File Result.ID Result.Outcome Result.Node Result.Background`)
 
 // fillTexts sets each text that v can reach to the name of its field.
 func fillTexts(v reflect.Value, name string) {

@@ -246,7 +246,6 @@ type Wait struct {
 // Heard is one call of a job's OnResult.
 type Heard struct {
 	cron.Result
-	ID string
 	At time.Duration
 }
 

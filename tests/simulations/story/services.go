@@ -153,7 +153,8 @@ func (p *process) wrapJob(j Job) highlander.Service {
 		Rerun:      j.Rerun,
 		Logger:     suite.Logger(),
 		OnResult: func(r cron.Result) {
-			p.record(func(journal *Journal) { journal.Heard = append(journal.Heard, &Heard{r, j.ID, now()}) })
+			r.Err = nil // the rules compare results, and each has an error value of its own
+			p.record(func(journal *Journal) { journal.Heard = append(journal.Heard, &Heard{r, now()}) })
 		},
 	}, p.options(j.Child)...)
 }
