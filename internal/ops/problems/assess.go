@@ -107,6 +107,7 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 		if isAboutQueue(p, *id) {
 			p = blockers().explain(p, *id)
 		}
+		p = inTermsOfHolder(p, *id, members)
 		a.byID[id.ID] = p
 		all = append(all, p)
 	}
