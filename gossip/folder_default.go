@@ -85,6 +85,9 @@ func findDefaultFolder(ctx context.Context, cfg Config) *defaultFolder {
 // isDeferred reports whether the node has started without looking into the folder.
 func (d *defaultFolder) isDeferred() bool { return d != nil && !d.isUsedFromStart }
 
+// isKnownAbsent reports whether the node has looked for the folder, and has not found it.
+func (d *defaultFolder) isKnownAbsent() bool { return d.isDeferred() && isClosed(d.found) && !d.exists }
+
 // noteContent takes in the state that the node has read at its start.
 //
 // On gossip://, it drops the wait for the folders of other programs (rule Folder wait). All processes of a program share

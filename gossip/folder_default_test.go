@@ -88,6 +88,21 @@ func TestProgramWithoutCheckpointsWritesNothing(t *testing.T) {
 	}
 }
 
+func TestRecordOfMessagesNeedsAFolderOnlyOnceItIsSaved(t *testing.T) {
+	t.Parallel()
+	w, h, id := newFolderWorld(t), newHome(t), hooks.HiddenID("notify", "shop")
+	first := w.joinAt(h, "a")
+	lease := acquire(t, first, id)
+	loadsFrom(t, lease, "")
+	if _, err := os.Stat(h.Path); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the load has created a folder: %v", err)
+	}
+
+	suite.Must(t, saveTo(t, lease, "sent"))
+	first.Crash()
+	loadsFrom(t, acquire(t, w.joinAt(h, "a"), id), "sent")
+}
+
 func TestSecondProcessTakesOverADefaultFolderThatBothHaveStartedWithout(t *testing.T) {
 	t.Parallel()
 	w, h := newFolderWorld(t), newHome(t)
