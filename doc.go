@@ -97,6 +97,8 @@
 //		log.Fatal(err)
 //	}
 //
+// Add the service of package [highlander/notify] to get a message when a singleton or job fails.
+//
 // A service that keeps failing there ends the program. If it depends on a database, give it
 // [Child.Backoff], so that the program survives a restart of that database:
 //

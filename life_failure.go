@@ -161,7 +161,7 @@ func (l *life) recordFailure(err error, note func(*failureSeries, failureEvent))
 // reportFailure is recordFailure, and raises the alarm when a crash loop begins.
 func (l *life) reportFailure(err error, note func(*failureSeries, failureEvent)) {
 	if failure, beginsLoop := l.recordFailure(err, note); beginsLoop {
-		hooks.RaiseAlarm(l.ctx, l.spec.ID, failure, false)
+		hooks.RaiseAlarm(l.ctx, hooks.NodeOf(l.cluster), l.spec.ID, failure, false)
 	}
 }
 
@@ -174,6 +174,6 @@ func (l *life) reportRunEnd(h *held, end hooks.RunEnd) {
 		last = valueOf(s.last)
 	})
 	if end.Error != "" && !end.Corrects {
-		hooks.RaiseAlarm(l.ctx, l.spec.ID, last.Failure, false)
+		hooks.RaiseAlarm(l.ctx, hooks.NodeOf(l.cluster), l.spec.ID, last.Failure, false)
 	}
 }

@@ -130,7 +130,7 @@ func (l *life) noteDone(run *childRun) {
 		l.held.update((*failureSeries).noteRecovery)
 	case ReasonFailed:
 		failure, _ := l.recordFailure(run.err, (*failureSeries).noteFailure)
-		hooks.RaiseAlarm(l.ctx, l.spec.ID, failure, true)
+		hooks.RaiseAlarm(l.ctx, hooks.NodeOf(l.cluster), l.spec.ID, failure, true)
 	}
 }
 

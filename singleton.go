@@ -136,6 +136,7 @@ func (s *Singleton) Serve(ctx context.Context) error {
 	if err := s.begin(); err != nil {
 		return err
 	}
+	defer hooks.NodeOf(s).NoteServing(s.spec.ID, s.spec.Restart == Temporary)()
 	above, leave := enterScope(ctx)
 	defer leave()
 	return newLife(ctx, s, above).run()

@@ -163,6 +163,8 @@ func (m *member) shutdown() time.Duration {
 		return m.kind.supervisor.shutdown()
 	case m.singleton != nil:
 		return addDurations(max(0, m.singleton.plannedShutdown()), hooks.StopTimeout)
+	case hooks.IsNotifier(m.Service):
+		return hooks.NotifyTimeout + DefaultShutdown
 	}
 	return DefaultShutdown
 }

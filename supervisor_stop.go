@@ -8,6 +8,8 @@ import (
 	"log/slog"
 	"slices"
 	"time"
+
+	"highlander/internal/hooks"
 )
 
 // stop stops the children of group in reverse order, and waits for all of them. It gives up when
@@ -15,6 +17,9 @@ import (
 func (s *supervision) stop(group []*slot, interrupt <-chan struct{}) {
 	running := slices.DeleteFunc(slices.Clone(group), func(c *slot) bool { return c.run == nil })
 	slices.Reverse(running)
+	if i := slices.IndexFunc(running, func(c *slot) bool { return hooks.IsNotifier(c.Service) }); i >= 0 {
+		running = slices.Concat(running[:i], running[i+1:], running[i:i+1]) // it reports how the others have ended
+	}
 
 	// A singleton that waited for its turn would go on acquiring leases and starting work.
 	for _, c := range running {

@@ -3,6 +3,7 @@ package guides
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"highlander/cron"
 	"highlander/highlandertest"
 	"highlander/internal/test/suite"
+	"highlander/notify"
 )
 
 func serveReport(ctx context.Context, cluster highlander.Cluster, report func(context.Context) error) error {
@@ -67,6 +69,41 @@ func TestARunIsRetriedAndTimedOut(t *testing.T) {
 
 		time.Sleep(36 * time.Hour)
 		expect(t, attempts, true, true, true, true)
+	})
+}
+
+func serveWithAlerts(ctx context.Context, cluster highlander.Cluster, job highlander.Service, post func(context.Context, string) error) error {
+	alerts := notify.New(cluster, func(ctx context.Context, m notify.Message) error {
+		return post(ctx, m.Text) // to your chat or pager; after an error, it is called again
+	})
+	return highlander.Supervise(highlander.OneForOne, job, alerts).Serve(ctx)
+}
+
+var errDeclined = errors.New("the card was declined")
+
+func TestAFailingJobCausesOneMessageAndAResultForEachRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes, posted, declined := highlandertest.New(), make(chan string, 10), make(chan string, 10)
+		post := func(_ context.Context, text string) error {
+			subject, _, _ := strings.Cut(text, " at ")
+			posted <- subject
+			return nil
+		}
+		remind := func(id, day string) { declined <- id + " " + day }
+		job := cron.Job{ID: "invoice", Schedule: "1,2 19 * * *", Zone: time.FixedZone("EST", -5*60*60), Run: func(context.Context) error { return errDeclined }}
+		job.OnResult = func(result cron.Result) {
+			if errors.Is(result.Err, errDeclined) {
+				remind(result.ID, result.Tick.Format(time.DateOnly)) // the date in the job's zone
+			}
+		}
+		for _, name := range []string{"a", "b"} {
+			cluster := nodes.Node(name)
+			start(t, func(ctx context.Context) error { return serveWithAlerts(ctx, cluster, cron.Wrap(cluster, job), post) })
+		}
+
+		time.Sleep(5 * time.Minute)
+		expect(t, declined, "invoice 1999-12-31", "invoice 1999-12-31")
+		expect(t, posted, "invoice: last run failed")
 	})
 }
 

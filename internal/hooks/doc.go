@@ -6,7 +6,7 @@
 //   - A child or a run to the supervisors above it: [CallChild] and [RunKey].
 //   - A cluster to its singletons and the command: [Node] and [Lease]. What all clusters implement in the
 //     same way, such as [Ending] and [HiddenID], is here too.
-//   - Singletons and supervisors to the command, ui and metrics: [Tree] and [WithAlarm].
+//   - Singletons and supervisors to the command, ui, metrics and notify: [Tree], [WithAlarm] and [OnAlarm].
 //   - A node to the readers of a cluster report: [Hint].
 //   - A node to its store: [Role] and [Stall], and in return [SingleRight].
 //   - A simulation to packages gossip and store: [NewPort] and [CrowdSizer].

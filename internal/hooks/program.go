@@ -35,11 +35,14 @@ var MainModule = sync.OnceValue(func() string {
 // AreRivals reports whether two values of [Hint.Program] are known to be different programs.
 func AreRivals(a, b string) bool { return a != b && a != "" && b != "" }
 
+// Program returns the name under which the node's program appears in [Hint.Program].
+func (n *Node) Program() string { return cmp.Or(n.SimulatedProgram, MainModule()) }
+
 // PublishProgram sets [Hint.Program], unless it is set. On a server, that makes the node a member of the cluster.
 func (n *Node) PublishProgram() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if program := cmp.Or(n.SimulatedProgram, MainModule()); program != n.program && n.Publish != nil {
+	if program := n.Program(); program != n.program && n.Publish != nil {
 		n.program = program
 		n.publishHint()
 	}

@@ -1,4 +1,5 @@
-// Package alarm decides when the commands of --notify, --on-failure and --on-recovery run, and on which node.
+// Package alarm decides when the commands of --notify, --on-failure and --on-recovery run, and on which node. In a
+// Go program, the function of package notify takes the place of --notify.
 // [problems.Assess] decides what the problems are.
 //
 // Each node runs a [Watcher], which does the I/O and passes the results to a tracker, which applies the rules.
@@ -35,7 +36,8 @@ const NoAnswer problems.Kind = "cluster does not answer"
 
 // Receivers has the callbacks through which a [Watcher] delivers its messages.
 type Receivers struct {
-	// Send queues a message for the command of --on-failure or --on-recovery. It must not block.
+	// Send queues a message for the command of --on-failure or --on-recovery. It must not block. It is nil in a Go
+	// program.
 	Send func(Message)
 
 	// Notify runs the command of --notify, and is nil without that flag. It takes no context and must enforce
@@ -47,12 +49,18 @@ type Receivers struct {
 	Done <-chan struct{}
 }
 
-// Program describes the work that a [Watcher] monitors: a command or a crontab. The processes that run the same
-// program on different nodes are its replicas.
+func (r Receivers) send(m Message) {
+	if r.Send != nil {
+		r.Send(m)
+	}
+}
+
+// Program describes the work that a [Watcher] monitors: a command, a crontab or a Go program. The processes that
+// run the same program on different nodes are its replicas.
 type Program struct {
 	// IDs has the id of a command, the name of a crontab, or the sorted job ids of an unnamed crontab. The node
 	// that holds the first id normally sends the messages for all of them. IDs is empty only for
-	// [WatchCluster].
+	// [WatchCluster]. For a Go program it has only a name, which is not an id: see [OfGo].
 	IDs []string
 
 	// NoRestart is true if the child is not restarted. Each failure is then final and is reported, whereas a
@@ -63,6 +71,8 @@ type Program struct {
 	// start (--wait). That outage is not reported, because sending would delay the exit, and no process would
 	// remain to send the recovery.
 	GivesUp bool
+
+	goProgram *goProgram // nil for a program of the command
 }
 
 // OfCrontab returns the program of a crontab, whose name may be empty. An unnamed crontab is identified by the
@@ -89,15 +99,10 @@ func (p Program) leaseID() string {
 	if p.isCluster() {
 		return hooks.HiddenID("warnings", "")
 	}
-	return hooks.HiddenID("alarm", strings.Join(p.IDs, "\n"))
-}
-
-// roundInterval returns how long the program's watcher waits between two checks of the cluster.
-func (p Program) roundInterval() time.Duration {
-	if p.isCluster() {
-		return clusterInterval
+	if p.isGo() {
+		return hooks.HiddenID("notify", p.IDs[0])
 	}
-	return interval
+	return hooks.HiddenID("alarm", strings.Join(p.IDs, "\n"))
 }
 
 // reminderInterval returns how long after the last message about an error a reminder is due. It is an hour
@@ -129,7 +134,7 @@ func (p Program) reportedFailure(id highlander.IDStatus) problems.Kind {
 	}
 
 	wasReleased := len(id.History) > 0 && id.History[0].Reason == highlander.ReasonFailed
-	isFinal := p.NoRestart && (wasReleased || id.State == highlander.IDFinished)
+	isFinal := (p.NoRestart || p.isGo() && p.goProgram.served[id.ID].NoRestart) && (wasReleased || id.State == highlander.IDFinished)
 	if !isFinal && f.Tick.IsZero() && f.InRow < hooks.CrashLoopFailures {
 		return ""
 	}

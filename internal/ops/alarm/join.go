@@ -61,10 +61,10 @@ func ReportSlowJoin(ctx context.Context, id string, joined <-chan struct{}, clus
 		})
 	}
 
-	to.Send(failure)
+	to.send(failure)
 	select {
 	case <-joined:
-		to.Send(recovery)
+		to.send(recovery)
 	case <-ctx.Done():
 	}
 }

@@ -45,6 +45,7 @@ type tracker struct {
 	warnings      warnings
 	self          string // the name of this node
 	role          role
+	lastReporter  string // the latest known holder of the reporter lease
 
 	// hasLease is true while this node holds the reporter lease. The field role differs: it keeps the value
 	// reporter after that lease is lost.
@@ -107,6 +108,7 @@ func (t *tracker) resign() {
 // observeLease updates this node's role, given the holder of the reporter lease. holder is empty if no node
 // holds the lease.
 func (t *tracker) observeLease(holder string) {
+	t.lastReporter = cmp.Or(holder, t.lastReporter)
 	switch {
 	case holder == "" && t.role != reporter:
 		t.role = unclaimed
@@ -152,7 +154,7 @@ func (t *tracker) observeSent(m Message) {
 
 // observe processes a cluster report, and returns the messages for --on-failure and --on-recovery.
 func (t *tracker) observe(now time.Time, report highlander.Report) []Message {
-	report.IDs = slices.DeleteFunc(slices.Clone(report.IDs), func(id highlander.IDStatus) bool { return !t.program.owns(id) })
+	report.IDs = t.ownIDs(report)
 	t.assessment, t.statusByKey = problems.Assess(report, now), make(map[key]highlander.IDStatus, len(report.IDs))
 	t.members, t.cutOffCause = report.Members, cutOffCause(report)
 	for _, id := range t.assessment.IDs {
@@ -175,11 +177,23 @@ func (t *tracker) observe(now time.Time, report highlander.Report) []Message {
 	return append(messages, t.reportRecoveries(now, t.assessment, isHeard(t.self, report))...)
 }
 
+// ownIDs returns the ids of a cluster report that belong to the program.
+func (t *tracker) ownIDs(report highlander.Report) []highlander.IDStatus {
+	owns := t.program.owns
+	if t.program.isGo() {
+		owns = t.program.goProgram.ownerTest(report, t.self, t.alerts)
+	}
+	return slices.DeleteFunc(slices.Clone(report.IDs), func(id highlander.IDStatus) bool { return !owns(id) })
+}
+
 // outlivesLastHolder reports whether this node is a responsive member of the cluster, and no other responsive
 // member holds Program.IDs[0] or was the last to hold it. Such a member normally has the role of reporter, and
 // reports the errors itself. The result is false if the server refuses writes, because all members then appear
-// silent.
+// silent. In a Go program, whose ids have different holders, the last holder of the reporter lease counts instead.
 func (t *tracker) outlivesLastHolder(report highlander.Report) bool {
+	if t.program.isGo() {
+		return isHeard(t.self, report) && (t.lastReporter == t.self || !isHeard(t.lastReporter, report))
+	}
 	return isHeard(t.self, report) && !slices.ContainsFunc(report.IDs, func(id highlander.IDStatus) bool {
 		last := lastNode(id)
 		return id.ID == t.program.IDs[0] && last != t.self && isHeard(last, report)
@@ -224,6 +238,11 @@ func (t *tracker) alertOnFailures(now time.Time, ids []highlander.IDStatus) (mes
 			messages = append(messages, m)
 		}
 	}
+
+	maps.DeleteFunc(t.lastSent, func(id string, m Message) bool { // forget the jobs that have been removed
+		_, isListed := t.failedRunAt[id]
+		return m.Kind == problems.RunFailed && !isListed
+	})
 	return messages
 }
 

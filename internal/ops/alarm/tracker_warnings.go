@@ -54,15 +54,24 @@ func (t *tracker) isWarningToSend(id highlander.IDStatus, p problems.Problem, no
 		return !t.hasAlert(keyOf(id)) && !awaitsStandbys(id, now)
 	case problems.NoStandby:
 		// Avoid redundant messages. A missing host gets its own warning, and all jobs of a crontab have the
-		// same standbys, so only the warning of Program.IDs[0] is sent. A command with --restart no or --wait
+		// same standbys, so only the warning of the first id is sent. A command with --restart no or --wait
 		// is meant to run once, and needs no standby.
 		lacksHost := slices.ContainsFunc(t.assessment.Problems, func(p problems.Problem) bool {
 			return p.Kind == problems.Unreachable || p.Kind == problems.NoSpareHost
 		})
 		runsOnce := t.program.NoRestart || t.program.GivesUp
-		return !lacksHost && !runsOnce && p.Subject == t.program.IDs[0]
+		return !lacksHost && !runsOnce && p.Subject == t.firstID()
 	}
 	return p.Severity == problems.Warning
+}
+
+// firstID returns Program.IDs[0], or for a Go program its first id in the latest cluster report that is not finished.
+func (t *tracker) firstID() string {
+	i := slices.IndexFunc(t.assessment.IDs, func(id highlander.IDStatus) bool { return id.State != highlander.IDFinished })
+	if t.program.isGo() && i >= 0 {
+		return t.assessment.IDs[i].ID
+	}
+	return t.program.IDs[0]
 }
 
 // ofWarning returns the message that announces the warnings of n, or their end if they are over.

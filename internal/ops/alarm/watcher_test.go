@@ -454,3 +454,28 @@ func TestTwoProgramsWithOneIDSendOneMessage(t *testing.T) {
 		expectAfter(time.Minute, "shop: recovered")
 	})
 }
+
+// crowded is a node whose reports have 10,000 further ids.
+type crowded struct {
+	highlander.Cluster
+	inspections int
+}
+
+func (c *crowded) Inspect(ctx context.Context) (highlander.Report, error) {
+	c.inspections++
+	report, err := c.Cluster.Inspect(ctx)
+	report.IDs = append(report.IDs, make([]highlander.IDStatus, 10_000)...)
+	return report, err
+}
+
+func TestWatcherInspectsALargeClusterLessOften(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &crowded{Cluster: highlandertest.New().Node("a")}
+		ctx, cancel := context.WithTimeout(t.Context(), 55*time.Second)
+		defer cancel()
+		NewWatcher(c, OfGo(c), Receivers{}).Run(ctx)
+		if c.inspections != 7 {
+			t.Errorf("%d inspections, want one every 10 s, and one at the end", c.inspections)
+		}
+	})
+}

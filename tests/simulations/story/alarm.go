@@ -4,11 +4,15 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"highlander"
 	"highlander/internal/hooks"
 	"highlander/internal/ops/alarm"
+	"highlander/internal/ops/problems"
+	"highlander/internal/test/suite"
+	"highlander/notify"
 )
 
 // Message is one call of --notify, --on-failure or --on-recovery.
@@ -24,6 +28,9 @@ type Message struct {
 // program of its own for package alarm, as if each had its own command line. watch returns the context
 // for the singletons. Call stop when they have ended.
 func (p *process) watch(ctx context.Context, program Program) (_ context.Context, stop func()) {
+	if program.Notify {
+		return ctx, p.serveNotify(ctx)
+	}
 	if !program.Messages {
 		return ctx, func() {}
 	}
@@ -68,13 +75,30 @@ func (p *process) watch(ctx context.Context, program Program) (_ context.Context
 	}
 }
 
+// serveNotify sends the messages of all children as one Go program does, until stop is called.
+func (p *process) serveNotify(ctx context.Context) (stop func()) {
+	call := p.notifier(false)
+	service := notify.New(p.node, func(_ context.Context, m notify.Message) error {
+		return call(alarm.Message{ID: m.ID, Kind: problems.Kind(m.Problem), IsRecovery: m.Recovered, IsWarning: m.Warning, Text: m.Text})
+	})
+	service.Logger = suite.Logger()
+
+	var running sync.WaitGroup
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	running.Go(func() { _ = service.Serve(ctx) }) // it fails only if the node is closed
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
 // notifier returns the command of --notify for one watcher. For fails, see [Program.CallsFail].
 func (p *process) notifier(fails bool) func(alarm.Message) error {
 	const takes = 300 * time.Millisecond
-	calls := 0
+	var calls atomic.Int64
 	return func(m alarm.Message) error {
 		time.Sleep(takes)
-		if calls++; fails && (calls%2 == 1 || now() < time.Duration(p.offlineUntil.Load())) {
+		if fails && (calls.Add(1)%2 == 1 || now() < time.Duration(p.offlineUntil.Load())) {
 			return errors.New("502 Bad Gateway")
 		}
 		p.record(func(j *Journal) {

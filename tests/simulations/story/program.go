@@ -17,6 +17,7 @@ type Program struct {
 	Account *Account // may be nil
 
 	Messages  bool // the replicas have --notify, --on-failure and --on-recovery
+	Notify    bool // the replicas serve a notify.Service instead
 	CallsFail bool // every second call of --notify fails, and each call of a process that is cut off
 }
 

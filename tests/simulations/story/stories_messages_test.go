@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"highlander/internal/hooks"
+	"highlander/internal/ops/alarm"
 	"highlander/internal/ops/problems"
 	"highlander/internal/test/suite"
 )
@@ -79,6 +81,33 @@ func TestCrashLoopIsReportedOnceAndItsEndAfterTheDeploy(t *testing.T) {
 	fault := Fault{Symptom: Fails, After: 10 * ms, Version: oldVersion}
 	program := Program{Workers: []Worker{{ID: "mailer", Fault: fault, Backoff: minute}}}
 	playOn(t, allKinds, incidentOf(program, mendingDeploy), expectOneIncident("mailer", problems.CrashLoop))
+}
+
+func TestGoProgramSendsEachMessageOnce(t *testing.T) {
+	crashing := Worker{ID: "mailer", Fault: Fault{Symptom: Fails, After: 10 * ms, Version: oldVersion}, Backoff: minute}
+	kill := Event{After: 20 * second, Action: Kill{RestartAfter: 5 * second}}
+	incident := func(worker Worker, events ...Event) Story {
+		s := incidentOf(Program{}, events...)
+		s.Program = Program{Workers: []Worker{worker, {ID: "other"}}, Notify: true}
+		return s
+	}
+	expect := func(kinds ...problems.Kind) func(*testing.T, *Journal) {
+		return func(t *testing.T, j *Journal) {
+			var want []string
+			for _, kind := range kinds {
+				id := map[problems.Kind]string{problems.CrashLoop: "mailer", alarm.NoAnswer: hooks.MainModule()}[kind]
+				want = append(want, fmt.Sprintf("%s: %s", id, kind), fmt.Sprintf("%s: recovered from %s", id, kind))
+			}
+			compareMessages(t, "calls", slices.Concat(j.Calls, j.Warnings), want...)
+		}
+	}
+
+	healthy := Worker{ID: "mailer"}
+	t.Run("routine", func(t *testing.T) { playOn(t, allKinds, incident(healthy, kill, mendingDeploy), expect()) })
+	t.Run("crash loop", func(t *testing.T) { playOn(t, allKinds, incident(crashing, mendingDeploy), expect(problems.CrashLoop)) })
+	t.Run("outage", func(t *testing.T) {
+		playOn(t, servers, incident(healthy, Event{After: 20 * second, Action: Hang{3 * minute}}), expect(alarm.NoAnswer))
+	})
 }
 
 func TestNewReplicaReportsTheEndAfterAllOldOnesHaveLeft(t *testing.T) {

@@ -13,14 +13,13 @@ import (
 
 	"highlander"
 	"highlander/internal/base/async"
-	"highlander/internal/base/safeerr"
 	"highlander/internal/hooks"
 	"highlander/internal/ops/alarm"
 	"highlander/internal/ops/problems"
 )
 
 // AlarmTimeout is how long the command for a message may take.
-const AlarmTimeout = 20 * time.Second
+const AlarmTimeout = hooks.NotifyTimeout
 
 // AlarmConfig has the arguments of the commands that send messages. Each is nil without its flag.
 type AlarmConfig struct{ Notify, OnFailure, OnRecovery []string }
@@ -219,14 +218,14 @@ func alarmEnviron(m alarm.Message) []string {
 		severity = problems.Warning
 	}
 
-	// The texts for people are escaped. The id and the node are not, as a script may pass them to a command.
-	f, text := m.Failure, safeerr.Escape(m.Text)
+	m = m.Escaped()
+	f, text := m.Failure, m.Text
 	env := leaseEnviron(highlander.LeaseInfo{ID: m.ID, Node: f.Node},
 		"HIGHLANDER_PROBLEM="+string(m.Kind),
 		"HIGHLANDER_SEVERITY="+string(severity),
-		"HIGHLANDER_ERROR="+safeerr.Escape(f.Error),
+		"HIGHLANDER_ERROR="+f.Error,
 		"HIGHLANDER_EXIT_CODE="+formatNumber(f.ExitCode),
-		"HIGHLANDER_OUTPUT="+safeerr.Escape(f.Output),
+		"HIGHLANDER_OUTPUT="+f.Output,
 		"HIGHLANDER_FAILURES="+formatNumber(f.InRow),
 		"HIGHLANDER_SINCE="+formatTime(f.Since),
 		"HIGHLANDER_TICK="+formatTime(f.Tick),
