@@ -227,6 +227,22 @@ func TestAnEmptyListRetiresSeveralJobsOnlyAfterAnHour(t *testing.T) {
 	})
 }
 
+func TestASetThatIsRemovedFromItsSupervisorsLeavesNoIDs(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.setJobs(hourly("x"), job("draining", "@hourly", 15*time.Second))
+		replicas := []*replica{w.serve("a"), w.serve("b")}
+		w.until("1h0m1s")
+		var removals sync.WaitGroup
+		for _, r := range replicas {
+			must(t, r.app.Add(highlander.ServiceFunc(func(ctx context.Context) error { <-ctx.Done(); return nil })))
+			removals.Go(func() { must(t, r.app.Remove(t.Context(), "s")) })
+		}
+		removals.Wait()
+		w.until("1h1m")
+		w.expectIDs("")
+	})
+}
+
 func TestAListAboveTheLimitIsRefused(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.setJobs(hourly("x"))

@@ -21,6 +21,13 @@ type Job interface {
 	OldestCall() (_ Call, found bool)
 }
 
+// Leader is a [Job] that serves other jobs: see [AsFollower].
+type Leader interface {
+	// ForgetFollowers has the cluster forget those jobs, after it has forgotten the leader's own id. It returns when
+	// that is done, or ctx ends.
+	ForgetFollowers(ctx context.Context)
+}
+
 // Call is a call of the function of a [Job].
 type Call struct {
 	Tick   time.Time

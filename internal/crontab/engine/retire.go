@@ -10,6 +10,7 @@ import (
 
 	"highlander"
 	"highlander/cron"
+	"highlander/internal/base/retry"
 	"highlander/internal/crontab/cronline"
 )
 
@@ -65,25 +66,63 @@ func (h *nameHolder) retire(ctx context.Context) time.Duration {
 		_, awaitsSuccessor := h.successors[id]
 		return held[id] || awaitsSuccessor || remaining[id].mayBeAwaited()
 	})
-	for batch := range slices.Chunk(ready, maxForgetCalls) {
-		var calls sync.WaitGroup
-		isGone := make([]bool, len(batch))
-		for i, id := range batch {
-			last := remaining[id]
-			calls.Go(func() { isGone[i] = ctx.Err() == nil && h.forget(ctx, id, last) })
-		}
-		calls.Wait()
-		for i, id := range batch {
-			if isGone[i] {
-				delete(remaining, id)
-			}
-		}
+	for _, id := range forgetAll(ctx, ready, func(id string) bool { return h.forget(ctx, id, remaining[id]) }) {
+		delete(remaining, id)
 	}
 	maps.DeleteFunc(h.closed, func(id string, _ bool) bool { _, ok := remaining[id]; return !ok })
 	if len(remaining) > 0 {
 		return h.pauses.Next()
 	}
 	return reviewInterval
+}
+
+// forgetAll calls forget for the ids, several at a time, until ctx ends. It returns the ids for which forget has
+// returned true.
+func forgetAll(ctx context.Context, ids []string, forget func(id string) bool) (gone []string) {
+	for batch := range slices.Chunk(ids, maxForgetCalls) {
+		var calls sync.WaitGroup
+		isGone := make([]bool, len(batch))
+		for i, id := range batch {
+			calls.Go(func() { isGone[i] = ctx.Err() == nil && forget(id) })
+		}
+		calls.Wait()
+		for i, id := range batch {
+			if isGone[i] {
+				gone = append(gone, id)
+			}
+		}
+	}
+	return gone
+}
+
+// ForgetJobs calls forget for each job of the named crontab or set in the report, and returns how many of them are
+// gone, and how many are left. Call it when the name itself is forgotten, because no holder retires the jobs then.
+func ForgetJobs(ctx context.Context, report highlander.Report, name string, forget func(context.Context, string) error) (gone, left int) {
+	var ids []string
+	for _, job := range removedJobs(report, name, nil, nil) {
+		ids = append(ids, job.ID)
+	}
+	gone = len(forgetAll(ctx, ids, func(id string) bool {
+		err := forget(ctx, id)
+		return err == nil || errors.Is(err, highlander.ErrUnknownID)
+	}))
+	return gone, len(ids) - gone
+}
+
+// ForgetFollowers implements [hooks.Leader]. It waits for runs that still drain on another node, and gives up if the
+// set is served again.
+func (n nameService) ForgetFollowers(ctx context.Context) {
+	c, name := n.set.cluster, n.set.Name
+	for again := true; again; again = retry.Sleep(ctx, retryInterval) {
+		report, err := c.Inspect(ctx)
+		isBack := slices.ContainsFunc(report.IDs, func(id highlander.IDStatus) bool { return id.ID == name })
+		if isBack || errors.Is(err, highlander.ErrClosed) {
+			return
+		}
+		if _, left := ForgetJobs(ctx, report, name, c.Forget); left == 0 && err == nil {
+			return
+		}
+	}
 }
 
 // mayBeAwaited reports whether another process may still need to read the result of the job's last run.
