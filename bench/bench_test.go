@@ -15,6 +15,7 @@ import (
 func TestMain(m *testing.M) {
 	fleet.Main(openServer, peers)
 	natsMain()
+	setMain()
 	os.Exit(m.Run())
 }
 

@@ -197,6 +197,7 @@ func clusters() []cluster {
 	tenThousand := measurement{name: "10000", title: "10,000 ids start on one node", ids: 10_000}
 	pollFew := measurement{name: "polling", title: "idle traffic per node and 250 ms, 10 ids", figure: idleTraffic(10), ownServer: true}
 	pollMany := measurement{name: "polling", title: "idle traffic per node and 250 ms, 10,000 ids", figure: idleTraffic(10_000), ownServer: true}
+	sets := setRows("set", "of a set", cronLibrary)
 	all := []cluster{
 		{name: "embedded", title: "Embedded", start: noServer, measurements: append(slices.Concat(embedded(), quorumRows(), placement(), embeddedCrowdRows(), directoryRows()), hundredCommands())},
 		{name: "postgres", title: "PostgreSQL", start: startPostgres, measurements: slices.Concat(onServer(
@@ -206,7 +207,7 @@ func clusters() []cluster {
 			kill("lock", "`kill -9` of the holder of a blocking `pg_advisory_lock`", advisoryLock, 500*ms),
 			measurement{name: "connections", title: "connections of 30 replicas", figure: connections(""), ownServer: true},
 			measurement{name: "connections", title: "connections of 30 replicas with `poll=250ms`", figure: connections("&poll=250ms"), ownServer: true},
-		), lockCrowdRows(), failOverRows(), holderCrowdRows(), []measurement{tenThousand, hundredCommands()})},
+		), lockCrowdRows(), failOverRows(), holderCrowdRows(), sets, []measurement{tenThousand, hundredCommands()})},
 		{name: "pgbouncer", title: "PostgreSQL through PgBouncer", start: startPgBouncer, noBaseline: true, measurements: append(onServer(pollFew, pollMany), busyTrafficRows()...)},
 		{name: "mysql", title: "MySQL or MariaDB", start: startMySQL, noBaseline: true, measurements: append(onServer(
 			handOver("lock", "hand-over with `GET_LOCK`", mysqlLock, 500*ms),
@@ -229,7 +230,7 @@ func clusters() []cluster {
 			kill("redsync", "`kill -9` of the holder of a redsync mutex", redsyncMutex, 2000*ms),
 			countRestarts("package `cron`", cronLibrary),
 			countRestarts("gocron and a Redis locker", gocronLocker),
-		), placement(), besideOthers(), forgottenRows(), holderCrowdRows(), burstRows())},
+		), placement(), besideOthers(), forgottenRows(), holderCrowdRows(), burstRows(), sets, setRows("gocron", "of gocron with a Redis locker", gocronLocker))},
 	}
 	for i, c := range all {
 		if slowServers[c.name] != nil {

@@ -88,19 +88,21 @@ type burstFigure struct {
 func (b burst) figures() []burstFigure {
 	lastStart := burstFigure{"the last start", summaryOf(func(r burstResult) time.Duration { return r.lastStart }, fleet.Format)}
 	if b.cpus > 0 {
-		return []burstFigure{{"lines that ran to their end", endedInEach}, lastStart}
+		return []burstFigure{{"lines that ran to their end", eachOf(func(r burstResult) int { return r.ended })}, lastStart}
 	}
 	return []burstFigure{
 		lastStart,
 		{"CPU time", summaryOf(func(r burstResult) time.Duration { return r.total.CPU }, fleet.Format)},
 		{"CPU time without the start-up", summaryOf(func(r burstResult) time.Duration { return r.total.CPU - r.startUp.CPU }, fleet.Format)},
-		{"peak memory", summaryOf(func(r burstResult) int64 { return r.total.PeakMemory }, func(n int64) string { return fmt.Sprint(n/1e6, " MB") })},
+		{"peak memory", summaryOf(func(r burstResult) int64 { return r.total.PeakMemory }, megabytes)},
 	}
 }
 
+func megabytes(n int64) string { return fmt.Sprint(n/1e6, " MB") }
+
 // summaryOf returns the cells for the median and the maximum of a value.
-func summaryOf[T ~int64](value func(burstResult) T, format func(T) string) func([]burstResult) string {
-	return func(rounds []burstResult) string {
+func summaryOf[R any, T ~int64](value func(R) T, format func(T) string) func([]R) string {
+	return func(rounds []R) string {
 		var values []T
 		for _, r := range rounds {
 			values = append(values, value(r))
@@ -109,10 +111,13 @@ func summaryOf[T ~int64](value func(burstResult) T, format func(T) string) func(
 	}
 }
 
-func endedInEach(rounds []burstResult) string {
-	var counts []string
-	for _, r := range rounds {
-		counts = append(counts, strconv.Itoa(r.ended))
+// eachOf returns the cells for a count, which list every round.
+func eachOf[R any](count func(R) int) func([]R) string {
+	return func(rounds []R) string {
+		var counts []string
+		for _, r := range rounds {
+			counts = append(counts, strconv.Itoa(count(r)))
+		}
+		return fmt.Sprintf("%s | | %d", strings.Join(counts, ", "), len(rounds))
 	}
-	return fmt.Sprintf("%s | | %d", strings.Join(counts, ", "), len(rounds))
 }

@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"regexp"
 	"runtime"
+	"strings"
 	"testing"
 	"time"
 
@@ -29,6 +30,15 @@ func TestLatencyIsThatOfTheLastRunAfterTheDeploy(t *testing.T) {
 	}
 }
 
+func TestStartsOfASetAreCounted(t *testing.T) {
+	const events = "run 0 10100000000 10\nrun 1 10300000000 10\nrun 0 10900000000 10\nrun 2 20000000000 20\nrun 3 104"
+	trial := setTrial{setup: setSetup{Jobs: 5}, events: strings.NewReader(events), starts: map[int64]*tickStarts{}}
+	err := trial.readEvents()
+	if got, want := trial.outcomeOf(time.Unix(10, 0)), (tickOutcome{lastStart: 300 * ms, twice: 1, never: 3}); err != nil || got != want {
+		t.Errorf("got %+v and the error %v, want %+v", got, err, want)
+	}
+}
+
 func TestTicksAreCountedThroughRestarts(t *testing.T) {
 	servers.Need(t, "redis-server")
 	t.Parallel()
@@ -44,6 +54,21 @@ func TestTicksAreCountedThroughRestarts(t *testing.T) {
 		if err != nil || !regexp.MustCompile(`^1 restarts, \d+ ticks: `).MatchString(text) {
 			t.Errorf("%s: %q, error %v", who, text, err)
 		}
+	}
+}
+
+func TestSetIsMeasuredThroughADeploy(t *testing.T) {
+	servers.Need(t, "redis-server")
+	t.Parallel()
+	s, err := startRedis()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = s.close() }()
+
+	r, err := jobSet{who: cronLibrary, jobs: 10, period: 10 * time.Second}.round(t.Context(), s.url, "set")
+	if err != nil || r.burst.never+r.deploy.never > 0 || r.burst.lastStart <= 0 || r.takeOver <= 0 || r.peakMemory[1] == 0 {
+		t.Errorf("got %+v and the error %v", r, err)
 	}
 }
 

@@ -31,6 +31,7 @@ func main() {
 	fleet.Main(openServer, peers)
 	natsMain()
 	largeMain()
+	setMain()
 	rounds := flag.Int("rounds", 30, "how often each measurement is made, if it is fast")
 	only := flag.String("only", "", "measure only these, with commas between: "+strings.Join(names(), ", "))
 	baseline := flag.String("baseline", "", "path of another highlander `program`, such as an older release, to measure in turns with this one")
@@ -151,6 +152,8 @@ func (b *bench) measure(ctx context.Context, c cluster) (err error) {
 			err = b.printFigureOfPrograms(ctx, c, m, s)
 		case m.burst != nil:
 			err = b.printBurst(ctx, m, s)
+		case m.set != nil:
+			err = b.printSet(ctx, c, m)
 		default:
 			err = b.printTimes(ctx, c, m, s.url)
 		}

@@ -42,7 +42,8 @@ type measurement struct {
 	// ofProgram is like figure, for a highlander program. It is also measured for the baseline.
 	ofProgram func(ctx context.Context, s *server, program string) (string, error)
 
-	burst *burst // if set, it is measured instead, and has several rows
+	burst *burst  // if set, it is measured instead, and has several rows
+	set   *jobSet // the same, with a new server for each round
 }
 
 // figure measures something other than the time of a take-over, and returns the text of its cell.
@@ -60,7 +61,7 @@ func (m measurement) selectors(cluster string) []string {
 	return []string{own, cluster}
 }
 
-func (m measurement) sharesServer() bool { return !m.ownServer && m.alone == nil }
+func (m measurement) sharesServer() bool { return !m.ownServer && m.alone == nil && m.set == nil }
 
 func (m measurement) runsCommand() bool {
 	return m.who == command || m.who == checkedCommand || m.ofProgram != nil || m.burst != nil

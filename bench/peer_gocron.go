@@ -13,8 +13,17 @@ import (
 	"highlander"
 )
 
-// serveGocron runs the job with gocron's defaults and a distributed locker.
+// serveGocron runs the job of cron-restarts.
 func serveGocron(ctx context.Context, url, id string, child highlander.ServiceFunc) error {
+	// gocron does not tell a task its tick.
+	task := gocron.NewTask(func(ctx context.Context) error { return recordRun(ctx, id, time.Now()) })
+	return whileServing(child, func() error {
+		return runGocron(ctx, url, "* * * * * *", map[string]gocron.Task{id: task}, func() {})
+	})
+}
+
+// runGocron runs jobs until ctx ends, with gocron's defaults and a distributed locker.
+func runGocron(ctx context.Context, url, schedule string, jobs map[string]gocron.Task, started func()) error {
 	options, err := redis.ParseURL(url)
 	if err != nil {
 		return err
@@ -26,17 +35,16 @@ func serveGocron(ctx context.Context, url, id string, child highlander.ServiceFu
 	if err != nil {
 		return err
 	}
-	// gocron does not tell a task its tick.
-	task := gocron.NewTask(func(ctx context.Context) error { return recordRun(ctx, id, time.Now()) })
-	if _, err := scheduler.NewJob(gocron.CronJob("* * * * * *", true), task, gocron.WithName(id)); err != nil {
-		return errors.Join(err, scheduler.Shutdown())
+	for name, task := range jobs {
+		if _, err := scheduler.NewJob(gocron.CronJob(schedule, true), task, gocron.WithName(name)); err != nil {
+			return errors.Join(err, scheduler.Shutdown())
+		}
 	}
 
 	scheduler.Start()
-	return whileServing(child, func() error {
-		<-ctx.Done()
-		return scheduler.Shutdown()
-	})
+	started()
+	<-ctx.Done()
+	return scheduler.Shutdown()
 }
 
 // redisLocker does what gocron-redis-lock does as its README sets it up: it tries a redsync mutex once.
