@@ -210,6 +210,7 @@ func (f field) parseItem(item string) (values []int, err error) {
 		return nil, errors.New("a range must not run backwards; write " + f.splitRange(low, high, step))
 	}
 
+	values = make([]int, 0, (high-low)/step+1)
 	for value := low; value <= high; value += step {
 		values = append(values, value)
 	}
