@@ -29,6 +29,8 @@ type group struct {
 	queue *queue                         // the same as set.queue
 	pause atomic.Pointer[cronline.Pause] // of the whole crontab; never nil
 
+	hasEnded atomic.Bool // bars all jobs at once, because closing thousands of them one by one takes seconds
+
 	mu     sync.Mutex
 	pinned int // how many jobs have a run that keeps the crontab from moving: see pin
 }
@@ -131,6 +133,7 @@ func (g *group) closeAllBut(jobs []Job) map[string]*line {
 // line.Enter refuses every job. It could also take too long, because a job may be blocked in a save
 // for longer than nameShutdownTime.
 func (g *group) end(cause error) map[string]*line {
+	g.hasEnded.Store(true)
 	closed := map[string]*line{}
 	for id, l := range g.lines {
 		if l.isOpen() {

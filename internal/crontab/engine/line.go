@@ -262,7 +262,7 @@ func (l *line) Enter() bool {
 	isHeld := l.group.lease.isHeld()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.entered = isHeld && !l.closed
+	l.entered = isHeld && !l.closed && !l.group.hasEnded.Load()
 	if l.entered {
 		l.group.queue.keepValid(l)
 	}
