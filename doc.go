@@ -80,6 +80,8 @@
 //		log.Fatal(err)
 //	}
 //
+// Package [highlander/cron/jobset] does the same for jobs that come and go, such as the rows of a table.
+//
 // # Supervision trees
 //
 // A [Supervisor] restarts its children as in Erlang and Elixir. As the child of a singleton, the
