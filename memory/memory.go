@@ -18,8 +18,8 @@
 // the program moves to a cluster on a server, unless the clock is set back or the process has recently
 // taken more than a thousand leases a second.
 //
-// [highlander.Cluster.Forget] frees all memory of an id, including its checkpoint. A supervisor calls it
-// a few seconds after a child was removed.
+// [highlander.Cluster.Forget] frees all memory of an id, including its checkpoint, unless it is a paused
+// job. A supervisor calls it a few seconds after a child was removed.
 //
 // The highlander command cannot reach this cluster. Use package [highlander/ui] or [highlander/cron.Client]
 // within the program.

@@ -131,6 +131,24 @@ func TestTokensGrowWhenAnIDIsForgottenOrTheClusterIsReplaced(t *testing.T) {
 }
 
 // A server's tokens are milliseconds too. A finer unit would make them fall when a program moves to one.
+func TestForgetKeepsOnlyAPause(t *testing.T) {
+	cluster := open(t)
+	const paused = `{"cron":1,"paused":true}`
+	for saved, want := range map[string]string{paused: paused, `{"cron":1}`: ""} {
+		lease, err := cluster.Acquire(t.Context(), saved, highlander.AcquireOptions{})
+		suite.Must(t, err)
+		suite.Must(t, lease.Save(t.Context(), []byte(saved)))
+		suite.Must(t, lease.Release(t.Context()))
+		suite.Must(t, cluster.Forget(t.Context(), saved))
+
+		lease, err = cluster.Acquire(t.Context(), saved, highlander.AcquireOptions{})
+		suite.Must(t, err)
+		if got, err := lease.Load(t.Context()); err != nil || string(got) != want {
+			t.Errorf("the checkpoint %s returns as %q, with error %v", saved, got, err)
+		}
+	}
+}
+
 func TestTokenIsTheTimeInMilliseconds(t *testing.T) {
 	before := time.Now().UnixMilli()
 	token := int64(lastToken(t, open(t), 1))
