@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"highlander/internal/crontab/cronline"
 	"highlander/internal/hooks"
 )
 
@@ -159,9 +160,9 @@ func (t *table) compact() {
 	}
 }
 
-// evict limits the number of idle ids to MaxIdleIDs, by dropping the ids that have been idle longest. An id is
-// idle if no node holds it or waits for it. evict must scan the whole table, so after each scan it does nothing
-// until the table has grown by a tenth.
+// evict limits the number of idle ids to MaxIdleIDs, by dropping the ids that have been idle longest, the
+// disposable ones first. An id is idle if no node holds it or waits for it. evict must scan the whole table, so
+// after each scan it does nothing until the table has grown by a tenth.
 func (t *table) evict(isClaimed func(id string) bool) {
 	if len(t.rows) < t.evictAt {
 		return
@@ -170,13 +171,14 @@ func (t *table) evict(isClaimed func(id string) bool) {
 	type idleID struct {
 		id        string
 		changedAt int64
+		isDropped bool
 	}
 	var idle []idleID
 	for _, r := range t.rows {
 		switch id, slot := parseRecordID(r.ID); {
 		case r.isOpen() || isClaimed(id):
 		case slot == hooks.MainSlot:
-			idle = append(idle, idleID{id, r.changedAt()})
+			idle = append(idle, idleID{id: id, changedAt: r.changedAt()})
 		case t.rows[id] == nil:
 			// r is the extra record of a scheduled job (see slot.go), and the id's own record is missing. Only
 			// that missing record could tell how long the id has been idle. Leave changedAt zero, so that r is
@@ -188,11 +190,24 @@ func (t *table) evict(isClaimed func(id string) bool) {
 		slices.SortFunc(idle, func(a, b idleID) int {
 			return cmp.Or(cmp.Compare(b.changedAt, a.changedAt), strings.Compare(a.id, b.id))
 		})
-		for _, oldest := range idle[MaxIdleIDs:] {
-			t.drop(oldest.id)
+		excess := len(idle) - MaxIdleIDs
+		for _, onlyDisposable := range []bool{true, false} {
+			for i := len(idle) - 1; i >= 0 && excess > 0; i-- {
+				if oldest := &idle[i]; !oldest.isDropped && (!onlyDisposable || t.isDisposable(oldest.id)) {
+					t.drop(oldest.id)
+					oldest.isDropped = true
+					excess--
+				}
+			}
 		}
 	}
 	t.evictAt = len(t.rows) + len(t.rows)/10
+}
+
+// isDisposable reports whether an id is forgotten and not paused, or has lost its own record.
+func (t *table) isDisposable(id string) bool {
+	r := t.rows[id]
+	return r == nil || r.isForgotten() && !cronline.MayHavePause(r.Checkpoint.Data)
 }
 
 // drop removes the record of an id. If the id is a scheduled job, drop also removes the extra record that stores
