@@ -276,7 +276,7 @@ func Serve(ctx context.Context, c Cluster, id string, fn func(context.Context) e
 // matches [ErrOverrun], fn is still running without its lease, and the program must exit: see [WithShutdown].
 //
 // Run is not a lock for each order, request or other short-lived key: every id stays on the server and
-// in the memory of every node, even after Cluster.Forget.
+// in the memory of every node until a week after [Cluster.Forget], which Run does not call.
 func Run(ctx context.Context, c Cluster, id string, fn func(context.Context) error, opts ...Option) error {
 	spec := ChildSpec{ID: id, Restart: Temporary}
 	if fn != nil {

@@ -12,3 +12,8 @@ func TestRemovedJobsKeepOnlyTheirRecords(t *testing.T) {
 	suite.NeedSoak(t)
 	churn.Test(t, etcd.Open, startServer(t, 1).URL())
 }
+
+func TestForgottenIDsArePurged(t *testing.T) {
+	suite.NeedSoak(t)
+	churn.TestPurge(t, etcd.Open, startServer(t, 1).URL())
+}

@@ -13,3 +13,9 @@ func TestRemovedJobsKeepOnlyTheirRecords(t *testing.T) {
 	n := newNamespace(t, sharedServer(t))
 	churn.Test(t, kubernetes.Open, n.urlAt(n.addr()))
 }
+
+func TestForgottenIDsArePurged(t *testing.T) {
+	suite.NeedSoak(t)
+	n := newNamespace(t, sharedServer(t))
+	churn.TestPurge(t, kubernetes.Open, n.urlAt(n.addr()))
+}

@@ -14,3 +14,8 @@ func TestRemovedJobsKeepOnlyTheirRecords(t *testing.T) {
 	suite.NeedSoak(t)
 	churn.Test(t, redis.Open, patient(url(startServer(t).addr(), "highlander")))
 }
+
+func TestForgottenIDsArePurged(t *testing.T) {
+	suite.NeedSoak(t)
+	churn.TestPurge(t, redis.Open, patient(url(startServer(t).addr(), "highlander")))
+}

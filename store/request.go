@@ -45,8 +45,7 @@ func (c *Cluster) Send(ctx context.Context, id, message string) error {
 	})
 }
 
-// Forget implements [highlander.Cluster]. The server keeps the id's checkpoint, and a small
-// record with its fencing token.
+// Forget implements [highlander.Cluster]. The running nodes delete the id's records a week later.
 func (c *Cluster) Forget(ctx context.Context, id string) error {
 	if err := c.probeSessions(ctx); err != nil {
 		return err

@@ -62,7 +62,9 @@ func newForgetCommand() *cobra.Command {
 		Long: `Forget removes an id and its history from the cluster's status, which otherwise
 reports that the id has no holder. Stop the id on all nodes first. Forgetting the
 name of a crontab also forgets its jobs. If the id runs again later, its tokens
-continue to increase. A job returns without its failure, but keeps its pause.`,
+continue to increase. A job returns without its failure, but keeps its pause.
+On a server, the id's checkpoint and results are deleted after a week, unless it
+is paused.`,
 		Example: `  highlander forget old-mailer`,
 		Args:    cobra.ExactArgs(1),
 	}

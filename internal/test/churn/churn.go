@@ -21,7 +21,7 @@ const (
 	measuredJobs = 150
 	workers      = 16
 
-	// maxBytesPerJob is twice what a node needs for the three records that stay (the job's id, state
+	// maxBytesPerJob is twice what a node needs for the three records that stay a week (the job's id, state
 	// and checkpoint) if its store also caches them, as one that polls does.
 	maxBytesPerJob = 8000
 )

@@ -52,7 +52,8 @@
 //   - pinned lease: a lease that placement must not move for now.
 //   - history: the list, in an id's record, of how the id's last leases ended.
 //   - checkpoint: data that the holder of an id saves for later holders.
-//   - forgotten id: an id that an operator has retired with "highlander forget".
+//   - forgotten id: an id that an operator has retired with "highlander forget", or a program with Forget.
+//   - purge: the deletion of a forgotten id's records after a week.
 //   - status: the report of [Node.Inspect], as "highlander status" prints it.
 //
 // # States of a claim
@@ -94,6 +95,7 @@
 //   - sessionTable: all known sessions, and totals such as the longest TTL and the size of the cluster
 //   - provedDeaths: the other nodes on this host that are proved to be dead
 //   - idTable: an idState for each known id, with its checkpoints
+//   - purger: when to count an hour of the week for which forgotten ids are kept, and when to delete them
 //   - pause: until when no lease may begin, and the current rollCall
 //   - claimTable: each claim, from Acquire to the confirmed release
 //   - spreading: when to run the next round of spreading

@@ -27,6 +27,8 @@ type idState struct {
 	// forgotten.
 	tokenAfterForget uint64
 
+	isRetired bool // idValue.Forgotten, as of the last record that was stored; it outlasts a deletion
+
 	pausedUntil  Instant // when the pause of rule Doubt ends; before that, this node does not take or release the id
 	waitReported bool    // Node.reportWait has already told the driver why the id is blocked
 
@@ -53,10 +55,10 @@ func (id *idState) doubt(next *idValue, lostWrites bool, until Instant) {
 	}
 	id.useToken(id.topToken)
 
-	// Skip the pause in two cases. If the server has lost writes, a roll call already delays new leases, and
+	// Skip the pause in three cases. If the server has lost writes, a roll call already delays new leases, and
 	// usually ends sooner than this pause would. If the new value recreates a deleted record (rule Missing),
-	// the deletion has already paused the id.
-	if isCreated := id.revision == "" && next.Token == firstToken; !lostWrites && !isCreated {
+	// the deletion has already paused the id. An expiring id has no holder, and is due for deletion (rule Purge).
+	if isCreated := id.revision == "" && next.Token == firstToken; !lostWrites && !isCreated && !id.isExpiring() {
 		id.pausedUntil = until
 	}
 }
@@ -90,6 +92,9 @@ func (id *idState) apply(r Record, sessions *sessionTable, synced bool, now Inst
 	id.link(holder, heir)
 	sessions.updateUrgent(lastHolder, lastHeir, holder, heir)
 
+	if id.revision != "" {
+		id.isRetired = id.Forgotten
+	}
 	id.topToken = max(id.topToken, id.Token)
 	id.name = cmp.Or(id.ID, id.name)
 	id.loadTurnKnown = false

@@ -8,8 +8,8 @@ import (
 	"highlander/internal/hooks"
 )
 
-// idTable maps record keys to all ids that this node has seen or claimed. Entries are never removed, so the
-// node remembers an id's highest token even if the server loses the record.
+// idTable maps record keys to all ids that this node has seen or claimed. An entry outlasts its record, so
+// the node remembers an id's highest token even if the server loses the record. Only Node.dropPurged removes entries.
 type idTable map[string]*idState
 
 // get returns the id with the given record key, and adds an entry if the id is unknown.
@@ -41,6 +41,17 @@ func (t idTable) holders() []highlander.Holder {
 	}
 	slices.SortFunc(holders, func(a, b highlander.Holder) int { return cmp.Compare(a.ID, b.ID) })
 	return holders
+}
+
+// acceptStoredCheckpoints discards this node's copies of all data that the server no longer stores.
+func (t idTable) acceptStoredCheckpoints() {
+	for _, id := range t {
+		for _, c := range id.checkpoints {
+			if c != nil {
+				c.acceptStored()
+			}
+		}
+	}
 }
 
 // anyRecord returns the record of some id that is stored and readable.

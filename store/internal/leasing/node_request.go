@@ -128,7 +128,7 @@ func (n *Node) RequestMessage(name, text string, nonce uint32, previous Request)
 }
 
 // RequestForget returns the request that retires an id, so that "highlander status" no longer lists it. The
-// record is kept, because any later lease of the id must still get a higher token.
+// records stay until rule Purge deletes them.
 func (n *Node) RequestForget(name string, previous Request) (Request, error) {
 	id := n.ids.find(name)
 	if id == nil {

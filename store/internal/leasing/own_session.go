@@ -86,6 +86,7 @@ func (o *ownSession) nextRenewal(clock clock, w *watch, interval time.Duration) 
 		RideOut:  o.config.RideOut.Milliseconds(),
 		Hint:     o.hint,
 		Reads:    w.delay == 0,
+		Purges:   true,
 	}
 }
 

@@ -33,6 +33,8 @@ var (
 	ruleNoLateSave      = suite.Rule{Kind: suite.Safety, Name: "no late save"}
 	ruleDataPrevails    = suite.Rule{Kind: suite.Safety, Name: "nothing never outranks data"}
 	ruleNoStartInOutage = suite.Rule{Kind: suite.Safety, Name: "nothing starts in an outage"}
+	ruleKeptAWeek       = suite.Rule{Kind: suite.Safety, Name: "kept for a week"}
+	ruleStaysPurged     = suite.Rule{Kind: suite.Safety, Name: "purged data stays deleted"}
 	ruleNoPanic         = suite.Rule{Kind: suite.Safety, Name: "no panic"}
 
 	// ruleFullScan checks that deciding every id finds nothing that the agenda has missed. It counts as a
@@ -72,6 +74,10 @@ var profiles = map[string]faults{
 	"ride":          {restart: 2 * worldTTL, rideOut: 4 * worldTTL, saves: true},
 	"ride-crash":    {restart: 3 * worldTTL, rideOut: 4 * worldTTL, crash: 5 * worldTTL, guard: true},
 	"ride-cut":      {restart: 5 * worldTTL, rideOut: 4 * worldTTL, saves: true, cut: 4 * worldTTL, freeze: 10 * worldTTL},
+	"purge":         {retire: 3 * worldTTL, saves: true, wrongClocks: true, poll: 250 * time.Millisecond, lost: .1, late: .01, cut: 20 * worldTTL, hang: 10 * worldTTL, crash: 8 * worldTTL, freeze: 10 * worldTTL},
+	"purge-sleep":   {retire: 3 * worldTTL, saves: true, wrongClocks: true, poll: 250 * time.Millisecond, sleep: 15 * worldTTL, crash: 20 * worldTTL},
+	"purge-forget":  {retire: 3 * worldTTL, saves: true, wrongClocks: true, forget: 4 * worldTTL, hang: 10 * worldTTL, crash: 10 * worldTTL},
+	"purge-restore": {retire: 3 * worldTTL, saves: true, wrongClocks: true, restore: 3 * worldTTL, hang: 10 * worldTTL, crash: 10 * worldTTL},
 	"wild": {lost: .1, late: .03, cut: 5 * worldTTL, hang: 5 * worldTTL, renew: 5 * worldTTL, crash: 5 * worldTTL, freeze: 5 * worldTTL,
 		hand: 2 * worldTTL, forget: 4 * worldTTL},
 }
@@ -86,7 +92,11 @@ func simulate(profile string, seed uint64, tell func(string)) *world {
 	if isCrowd { // some of these clusters are only just a crowd, so crashes end the rest
 		nodes, ids, f.crowd = 4+int(seed%7), 1+int(seed/14%2), 1+int(seed/28%4)
 	}
-	w := newWorld(seed, f, nodes, ids, 8*worldTTL, *simAim > 0 && seed%*simAim == 0)
+	calm := 8 * worldTTL
+	if f.retire > 0 { // these runs are long, so their clusters are small
+		calm, nodes, ids = 4*worldRetention, min(nodes, 2+f.crowd+int(seed/2%2)), min(ids, 2)
+	}
+	w := newWorld(seed, f, nodes, ids, calm, *simAim > 0 && seed%*simAim == 0)
 	w.tell = tell
 	w.runToEnd()
 	w.trace.finish(fmt.Sprint(profile, "/", seed))
@@ -151,7 +161,7 @@ func TestWaitForAWitnessAddsNoDeadlineBehindTheAgenda(t *testing.T) {
 func simulateMany(t *testing.T, profile string, seeds uint64) {
 	var mu sync.Mutex
 	var recovery []time.Duration
-	var leases, saves, moves, rides, rests int
+	var leases, saves, moves, rides, rests, purged int
 	var workers sync.WaitGroup
 	each := uint64(runtime.GOMAXPROCS(0))
 	for first := range each {
@@ -167,6 +177,7 @@ func simulateMany(t *testing.T, profile string, seeds uint64) {
 				moves += w.moves
 				rides += w.rides
 				rests += w.rests
+				purged += w.purges.deletedIDs
 				mu.Unlock()
 			}
 		})
@@ -175,6 +186,12 @@ func simulateMany(t *testing.T, profile string, seeds uint64) {
 	slices.Sort(recovery)
 	t.Logf("%d seeds, %d leases; recovery: median %v, longest %v", seeds, leases, recovery[len(recovery)/2], recovery[len(recovery)-1])
 	name, isCrowd := strings.CutPrefix(profile, crowdPrefix)
+	if profiles[name].retire > 0 {
+		t.Logf("%d ids were purged", purged)
+		if purged == 0 && seeds >= 10 { // a single run may have none
+			t.Fail()
+		}
+	}
 	if isCrowd && rests == 0 { // other clusters may rest too, while the sessions of crashed nodes count
 		t.Errorf("nodes have rested in %d steps", rests)
 	}

@@ -144,7 +144,8 @@ func (w *world) completed(p *process, done Completion) {
 		if number != 0 && k.savedIn[number] != id {
 			w.breaks(ruleSlots, id, " has ", number, " of ", k.savedIn[number])
 		}
-		if got := k.saves[number]; got.isBefore(started.atLeast) && !w.excusesOlderData(id, p.leases[id.id].token, got, started.atLeast) {
+		w.checkNotRevived(id, k.saves[number], started.atLeast)
+		if got := k.saves[number]; got.isBefore(started.atLeast) && !w.isPurged(id, started.atLeast) && !w.excusesOlderData(id, p.leases[id.id].token, got, started.atLeast) {
 			w.breaks(ruleLastSave, id, " has ", number, " after ", started.atLeast.number)
 		}
 		if token > loaded.token {
@@ -156,7 +157,7 @@ func (w *world) completed(p *process, done Completion) {
 	w.say(p, "has saved", started.save.number, "of", id)
 	k.confirmedSaves++
 	w.noteSupersededSave(id, started.save)
-	if got := k.saves[loaded.number]; token < loaded.token && got.isBefore(started.save) && !w.excusesOlderData(id, loaded.token, got, started.save) {
+	if got := k.saves[loaded.number]; token < loaded.token && got.isBefore(started.save) && !w.isPurged(id, started.save) && !w.excusesOlderData(id, loaded.token, got, started.save) {
 		w.breaks(ruleNoLateSave, id, " has save ", started.save.number, ", which the next holder has not loaded")
 	}
 	if k.confirmed[id].isBefore(started.save) {
@@ -249,7 +250,7 @@ func (w *world) checkRoot(p *process, started checkpointCall, done Completion) {
 		k.loadedRoot[slotOfClaim{c, started.slot}] = root
 	}
 
-	if oldest := k.oldestRoot[keyOnNode{p, checkpointKey(c.id.key, started.slot)}]; oldest != 0 && oldest < root {
+	if oldest := k.oldestRoot[keyOnNode{p, checkpointKey(c.id.key, started.slot)}]; oldest != 0 && oldest < root && !w.hasExpired(checkpointKey(c.id.key, started.slot), oldest) {
 		w.breaks(ruleDataPrevails, p.name, " goes on from ", root, " and has seen ", oldest)
 	}
 }
@@ -257,7 +258,7 @@ func (w *world) checkRoot(p *process, started checkpointCall, done Completion) {
 // checkStoredCheckpoints checks that the server ends with the oldest chain that a live node has seen.
 func (w *world) checkStoredCheckpoints() {
 	for at, oldest := range w.checkpoints.oldestRoot {
-		if root := w.checkpoints.rootOf(w.records[at.key].checkpoint.bytes()); !at.dead && (root == 0 || root > oldest) {
+		if root := w.checkpoints.rootOf(w.records[at.key].checkpoint.bytes()); !at.dead && (root == 0 || root > oldest) && !w.hasExpired(at.key, oldest) {
 			w.breaks(ruleDataPrevails, at.key, " descends from ", root, " and ", at.name, " has seen ", oldest)
 		}
 	}

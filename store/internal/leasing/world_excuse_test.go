@@ -72,6 +72,19 @@ func (w *world) excusesLowToken(id string, token uint64) bool {
 	return token <= blind.token && blind.excuse.Use()
 }
 
+func (w *world) noteToken(id string, token uint64) {
+	w.isTokenRepeated = w.isTokenRepeated || slices.Contains(w.tokens[id], token)
+	w.tokens[id] = append(w.tokens[id], token)
+}
+
+// excusesAfterRepeatedToken reports whether a rule no longer applies because two leases have had the same token, so
+// that a checkpoint cannot tell their saves apart. The token itself needs an excuse too. With wrong clocks, a lost
+// token is repeated exactly, because a clock that is behind leaves a node to count on from the last token it knows.
+func (w *world) excusesAfterRepeatedToken(rule suite.Rule) bool {
+	isAboutSaves := rule == ruleLastSave || rule == ruleNoLateSave || rule == ruleFullScan
+	return excuseClock.If(w.wrongClocks && w.isTokenRepeated && isAboutSaves)
+}
+
 // hasSignOfFailOver reports whether the nodes on the former primary could know of the fail-over when the
 // first node reached the new primary. They could if that node announced its move. After an outage, they also
 // could if their logins lead to the new primary, or if their logins fail while that node is missing.
@@ -108,7 +121,11 @@ func (w *world) excuseOfTake(p *process, token uint64, lease Record) *suite.Excu
 	// Nobody restores a lease that has ended, that its heir has not seen, or that an edit has removed before it began.
 	// Only the time of day then makes the next token higher.
 	behind := time.Duration(int64(lease.id.Token-token)) * time.Millisecond
-	if maxDrift := w.now / 50; l != (loss{}) && behind >= 0 && behind <= maxClockOffset+maxDrift {
+	maxBehind := maxClockOffset + w.now/50 // with the drift
+	if w.wrongClocks {
+		maxBehind += 2 * wrongClockOffset
+	}
+	if l != (loss{}) && behind >= 0 && behind <= maxBehind {
 		return excuseClock
 	}
 	return nil

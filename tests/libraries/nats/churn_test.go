@@ -14,3 +14,8 @@ func TestRemovedJobsKeepOnlyTheirRecords(t *testing.T) {
 	suite.NeedSoak(t)
 	churn.Test(t, nats.Open, url(startServer(t).addr, "churn"))
 }
+
+func TestForgottenIDsArePurged(t *testing.T) {
+	suite.NeedSoak(t)
+	churn.TestPurge(t, nats.Open, url(startServer(t).addr, "churn"))
+}
