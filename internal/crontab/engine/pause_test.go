@@ -55,7 +55,7 @@ func TestJobOfAPausedCrontabCanBeTriggeredButNotResumed(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.serve("a", often("same", 0))
 		must(t, w.client.Pause(t.Context(), "shop"))
-		if err := w.client.Resume(t.Context(), "shop/same"); err == nil || !strings.Contains(err.Error(), "resume the crontab first") {
+		if err := w.client.Resume(t.Context(), "shop/same"); err == nil || !strings.Contains(err.Error(), `resume "shop" first`) {
 			t.Errorf("Resume returned %v", err)
 		}
 		must(t, w.client.Trigger(t.Context(), "shop/same"))
