@@ -39,18 +39,16 @@ type Assessment struct {
 	pause  highlander.Pause
 	copies crontabCopies
 	cutOff string // the hosts on the inspected side of a netsplit, if they lack a quorum
+
+	sets      map[string]*setState
+	setByJob  map[string]string
+	setEvents []Change
 }
 
 // Assess finds the problems in a cluster report. "highlander status", "highlander cron list", the web page, the
-// metrics and the messages all use it, so that they agree.
+// metrics and the messages all use it, so that they agree. The id of a set must precede its jobs, as in any sorted report.
 func Assess(report highlander.Report, now time.Time) Assessment {
-	crontabs := map[string]highlander.IDStatus{}
-	for _, id := range report.IDs {
-		if engine.IsCrontab(id.Checkpoint) {
-			crontabs[id.ID] = id
-		}
-	}
-
+	crontabs := crontabsIn(report.IDs)
 	members := membersOf(report.Members)
 	a := Assessment{IDs: slices.Clone(report.IDs), byID: map[string]Problem{}, pause: report.Pause, cutOff: cutOffHosts(members, report.Missing)}
 	cluster := clusterStateOf(report, members)
@@ -62,16 +60,24 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 	// jobs again.
 	blockers := sync.OnceValue(func() blockingRuns { return blockingRunsIn(report.IDs) })
 	all := slices.Concat(cluster.problems(), problemsOfMembers(members), a.copies.problemsOfUnnamed())
+	setJobs := a.addSets(now)
 	for i := range a.IDs {
 		id := &a.IDs[i]
+		if set := a.sets[a.setByJob[id.ID]]; set != nil { // the set's id sorts first, so its problem is known
+			followStandby(id, set.id)
+			if p := set.problemOfJob(*id, setJobs[id.ID], a.byID[set.id.ID], cluster, members, now); p.Kind != "" {
+				p.Subject, p.Count, p.Severity = id.ID, 1, p.Kind.severity()
+				a.byID[id.ID], all = p, append(all, p)
+			}
+			continue
+		}
+
 		var crontab highlander.IDStatus // the id of the named crontab that contains this job, if any
 		var isInNamedCrontab bool
 		if len(crontabs) > 0 { // spares decoding every checkpoint
 			crontab, isInNamedCrontab = crontabs[cronline.OriginOf(id.Checkpoint).Crontab]
 		}
-		if id.Holder.Node != "" && id.Holder.Next == "" {
-			id.Holder.Next = crontab.Holder.Next
-		}
+		followStandby(id, crontab)
 		if isInNamedCrontab && isInTransit(*id, crontab, now) {
 			continue
 		}
@@ -92,6 +98,7 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 			rivalProblem(*id, members, now),
 			a.copies.problemOf(*id),
 			revisions.problemOf(*id, now),
+			a.sets[id.ID].stalledQueue(now),
 		)
 		if p = cluster.explain(*id, checks.explain(*id, p)); p.Kind == "" {
 			continue
@@ -101,10 +108,11 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 		origin := cronline.OriginOf(id.Checkpoint)
 		p.Source, p.crontab = origin.Source, origin.Crontab
 		p.isFailedReload = p.Kind == Stuck && a.isCrontab(*id) && !checks.failsOnHolder(*id)
+		p.isBadList = p.Kind == Stuck && a.sets[id.ID] != nil && !checks.failsOnHolder(*id)
 		isVacant := p.Kind == NoHolder && id.State != highlander.IDRunning // a page may hide a frozen holder
 		isWanted := checks.has(id.ID) || isStillWanted(*id, report)
 		p.mayBeRetired = isVacant && !isInNamedCrontab && !cluster.isPaused(*id, p.Kind) && !isWanted
-		if isAboutQueue(p, *id) {
+		if isAboutQueue(p, *id) && a.sets[id.ID] == nil {
 			p = blockers().explain(p, *id)
 		}
 		p = inTermsOfHolder(p, *id, members)
@@ -113,6 +121,35 @@ func Assess(report highlander.Report, now time.Time) Assessment {
 	}
 	a.Problems = summarize(a.addCrontabPauses(all, crontabs))
 	return a
+}
+
+// followStandby gives a job the standby of its crontab or set, whose id is name.
+func followStandby(job *highlander.IDStatus, name highlander.IDStatus) {
+	if job.Holder.Node != "" && job.Holder.Next == "" {
+		job.Holder.Next = name.Holder.Next
+	}
+}
+
+// WithStandbys returns [Assessment.IDs] without the cost of an assessment.
+func WithStandbys(ids []highlander.IDStatus) []highlander.IDStatus {
+	ids = slices.Clone(ids)
+	if crontabs := crontabsIn(ids); len(crontabs) > 0 {
+		for i, id := range ids {
+			followStandby(&ids[i], crontabs[cronline.OriginOf(id.Checkpoint).Crontab])
+		}
+	}
+	return ids
+}
+
+// crontabsIn returns the ids that are named crontabs or sets.
+func crontabsIn(ids []highlander.IDStatus) map[string]highlander.IDStatus {
+	crontabs := map[string]highlander.IDStatus{}
+	for _, id := range ids {
+		if engine.IsCrontab(id.Checkpoint) {
+			crontabs[id.ID] = id
+		}
+	}
+	return crontabs
 }
 
 // mostUrgent returns the most urgent of the problems that a list of rules has found, or the zero value if they

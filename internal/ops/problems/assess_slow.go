@@ -22,13 +22,15 @@ func slowRun(job cron.Status, now time.Time) (_ Problem, found bool) {
 	if !isActive || !isMeantToEnd || successes == 0 {
 		return Problem{}, false
 	}
-	if took := now.Sub(run.Started); took <= minSlowRun || took/slowFactor <= usual {
+	if !isSlow(now.Sub(run.Started), usual) {
 		return Problem{}, false
 	}
 
 	detail := fmt.Sprintf("on %s; it usually takes up to %v", Host(run.Node), max(usual.Round(time.Second), time.Second))
 	return Problem{Kind: RunSlow, Since: run.Started, Detail: detail, cause: "their runs take far longer than usual"}, true
 }
+
+func isSlow(took, usual time.Duration) bool { return took > minSlowRun && took/slowFactor > usual }
 
 // oldestActiveRun returns the run whose current attempt started first, among the runs that are executing now.
 func oldestActiveRun(job cron.Status) (oldest cron.Result, found bool) {

@@ -55,6 +55,8 @@ func (p Problem) verdict() string {
 		return "There are warnings, but no errors"
 	case p.isFailedReload:
 		return "A crontab was not reloaded, and its previous version is still in use"
+	case p.isBadList: // its other jobs may be running
+		return "A set has a problem with its list of jobs"
 	case p.Kind == HolderSilent: // the holder may still be working, and only be unreachable
 		return "Work may have stopped"
 	case p.Kind == CrashLoop: // the child may be running at this moment

@@ -227,9 +227,17 @@ func (n *News) Items() []Item {
 	return latestItems(items)
 }
 
-// NewsOf returns the recent events of ids, from their histories of holders and from the results of jobs.
-func NewsOf(ids []highlander.IDStatus) []Item {
-	var changes, ofJobs []Change
+// News returns the recent events of the cluster.
+func (a Assessment) News() []Item {
+	isInSet := func(id highlander.IDStatus) bool { return a.SetOf(id.ID) != "" }
+	return NewsOf(slices.DeleteFunc(slices.Clone(a.IDs), isInSet), a.setEvents...)
+}
+
+// NewsOf returns the recent events of ids, from their histories of holders and from the results of jobs. ofOtherJobs
+// are further [JobChanges].
+func NewsOf(ids []highlander.IDStatus, ofOtherJobs ...Change) []Item {
+	var changes []Change
+	ofJobs := slices.Clone(ofOtherJobs)
 	for _, id := range ids {
 		changes = append(changes, Changes(id, nil)...)
 		if job, err := cron.DecodeStatus(id.Checkpoint); err == nil {
