@@ -21,7 +21,10 @@ func newCronListCommand() *cobra.Command {
 		Short: "Show the jobs, their next ticks and their last results",
 		Long: `List prints each job with its next tick and its last run, and then the last ten
 results and the last failure of each. Ticks are in the job's time zone. An ID may
-be a job or the name of a crontab.`,
+be a job, the name of a crontab, or a set of a Go program.
+
+A set is one row, followed by up to ten jobs that have problems. Give its ID for a
+row of each job, and the ID of a job for its results. --json has all jobs.`,
 		Example: `  highlander cron list
   highlander cron list shop/backup --json | jq '.jobs[0].results[0].outcome'`,
 	}
@@ -61,5 +64,5 @@ func notListed(report highlander.Report, id string) error {
 }
 
 func noSuchJob(id string) error {
-	return fmt.Errorf(`the cluster has no job %.80q; "highlander cron list" shows the jobs, and those of a named crontab are NAME/ID`, id)
+	return fmt.Errorf(`the cluster has no job %.80q; "highlander cron list" shows the jobs, and those of a named crontab or a set are NAME/ID`, id)
 }

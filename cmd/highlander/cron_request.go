@@ -35,7 +35,7 @@ func newCronRequestCommands() (commands []*cobra.Command) {
 		short: "Run a job now",
 		long: `Trigger starts a run on the job's holder, even if the job is paused. It fails
 if a run is in progress and runs may not overlap. If the holder is at its
---max-runs, the run is queued.
+--max-runs or Set.MaxRuns, the run is queued.
 
 The run's HIGHLANDER_TICK is the present time. With --tick, it is a past tick of
 the job, as "cron list" prints it, so the run repairs that period. That does not
@@ -58,7 +58,7 @@ Stop fails if there is nothing to stop.`,
 		done: "was told to stop",
 	}, {
 		name:  "pause",
-		short: "Pause a job or a whole crontab",
+		short: "Pause a job, or a whole crontab or set",
 		long: `Pause prevents the ticks of a job from starting until the job is resumed, on every
 node and across restarts. It does not stop a run that is in progress. An embedded
 cluster without state folders forgets the pause when all nodes restart.
@@ -66,7 +66,7 @@ cluster without state folders forgets the pause when all nodes restart.
 With --for, the pause ends by itself, and "highlander status" says when. Each
 pause replaces the previous pause of the same ID.
 
-If ID is the name of a crontab, all of its jobs are paused, including jobs that
+If ID names a crontab or a set, all of its jobs are paused, including jobs that
 are added later.`,
 		send: (*cron.Client).Pause,
 		done: "is paused",
@@ -74,12 +74,12 @@ are added later.`,
 			"check that each node has state=DIR in its gossip:// URL, and a disk that answers and has room",
 	}, {
 		name:  "resume",
-		short: "Resume a paused job or crontab",
+		short: "Resume a paused job, crontab or set",
 		long: `Resume lets a paused job run again from its next tick. The job does not catch up
 on the ticks of the pause. Resume names them, and "cron trigger --tick" runs one.
 
-When you resume a crontab, jobs that were paused individually stay paused. You
-cannot resume a single job while its whole crontab is paused.`,
+When you resume a crontab or a set, jobs that were paused individually stay paused.
+You cannot resume a single job while its whole crontab or set is paused.`,
 		send: (*cron.Client).Resume,
 		done: "is resumed",
 	}, {
@@ -89,7 +89,7 @@ cannot resume a single job while its whole crontab is paused.`,
 a tick, for example after you have done its work by hand. It starts and stops
 nothing. The history keeps the failure, but status, the page and the metrics no
 longer report it, and --notify sends a recovery that says "acknowledged". The next
-failure is reported again. If ID is the name of a crontab, each of its jobs that
+failure is reported again. If ID names a crontab or a set, each of its jobs that
 needs it is reset.
 
 Reset also unblocks a job whose last tick is in the future, because a clock was
@@ -208,6 +208,8 @@ func (r cronRequest) deliver(ctx context.Context, c *target.Cluster, id string) 
 	switch {
 	case errors.Is(err, cronline.ErrWholeCrontab):
 		return fmt.Errorf(`%.80q is a crontab, and %s takes one job, as NAME/ID; "highlander cron list" shows the jobs`, id, r.name)
+	case errors.Is(err, cronline.ErrWholeSet):
+		return fmt.Errorf(`%.80q is a set, and %s takes one job, as SET/ID; "highlander cron list SET" shows the jobs`, id, r.name)
 	case errors.Is(err, highlander.ErrUnknownID), errors.Is(err, cron.ErrNotJob):
 		return noSuchJob(id)
 	case errors.Is(err, cron.ErrNotAhead):

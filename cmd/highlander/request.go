@@ -60,8 +60,8 @@ func newForgetCommand() *cobra.Command {
 		Use:   "forget ID [flags]",
 		Short: "Retire an id that is no longer meant to run",
 		Long: `Forget removes an id and its history from the cluster's status, which otherwise
-reports that the id has no holder. Stop the id on all nodes first. Forgetting the
-name of a crontab also forgets its jobs. If the id runs again later, its tokens
+reports that the id has no holder. Stop the id on all nodes first. Forgetting a
+crontab or a set also forgets its jobs. If the id runs again later, its tokens
 continue to increase. A job returns without its failure, but keeps its pause.
 On a server, the id's checkpoint and results are deleted after a week, unless it
 is paused.`,

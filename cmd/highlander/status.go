@@ -21,7 +21,8 @@ when it began, and the last error and output. Past failures, recent changes of
 holder, the nodes and the ids follow. The column NEXT shows the host that would
 take over each id.
 
-Healthy jobs are summed up; "highlander cron list" shows each job and its runs.
+Healthy jobs are summed up, and a set of a Go program is one row, followed by the
+jobs that have problems. "highlander cron list" shows each job and its runs.
 A long status repeats its verdict in the last line. --json has all details,
 including the output of past failures and the fencing tokens.
 

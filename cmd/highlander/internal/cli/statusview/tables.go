@@ -16,6 +16,9 @@ import (
 // maxAlike is how many similar nodes or jobs still get a row each.
 const maxAlike = 3
 
+// maxSetJobs is how many jobs of one set are named, unless the user asks for its jobs.
+const maxSetJobs = 10
+
 func (v View) memberTable() table {
 	count := strconv.Itoa(len(v.Members))
 	if v.Expect > 0 && len(v.Members) <= v.Expect {
@@ -67,15 +70,26 @@ func (v View) idTable() table {
 	for _, id := range v.IDs {
 		problemOf[id.ID] = id.Problem
 	}
+	// A set is one row. Of its jobs, only those with a problem are shown, and many of them share rows.
+	shown := slices.DeleteFunc(slices.Clone(v.IDs), func(id ID) bool { return id.inSet && id.Problem == "" })
+	isNamed, named := map[string]bool{}, map[string]int{}
+	for _, id := range shown {
+		named[id.origin.Crontab]++
+		isNamed[id.ID] = named[id.origin.Crontab] <= maxSetJobs
+	}
+
 	// A job with a problem of its own keeps its row, because the operator needs its id.
 	type jobGroup struct{ crontab, host, state string }
 	groupKey := func(id ID) (_ jobGroup, mayShare bool) {
+		if id.inSet {
+			return jobGroup{crontab: id.origin.Crontab, state: string(id.Problem)}, !isNamed[id.ID]
+		}
 		hasOwnProblem := !slices.Contains([]problems.Kind{"", problems.NoStandby, problemOf[id.origin.Crontab]}, id.Problem)
 		return jobGroup{id.origin.Crontab, problems.Host(id.Holder.Node), id.state()}, id.isJob && !hasOwnProblem
 	}
 
 	t := table{{fmt.Sprintf("ID (%d)", len(v.IDs)), "HOLDER", "SINCE", "NEXT", "PRIORITY", "STATE", "META"}}
-	ordered := inFileOrder(v.IDs, func(id ID) (string, cronline.Origin) { return id.ID, id.origin })
+	ordered := inFileOrder(shown, func(id ID) (string, cronline.Origin) { return id.ID, id.origin })
 	for _, ids := range groupAlike(ordered, groupKey) {
 		t = append(t, idRow(ids))
 	}
@@ -89,6 +103,10 @@ func idRow(ids []ID) []string {
 	if len(ids) > 1 {
 		name = fmt.Sprintf("%s (%d jobs)", engine.JobID(first.origin.Crontab, "*"), len(ids))
 	}
+	state := first.state()
+	if first.Set != nil {
+		name, state = name+" (set)", joinNonEmpty(state, first.Set.String())
+	}
 	common := func(cell func(ID) string) string {
 		if slices.ContainsFunc(ids, func(id ID) bool { return cell(id) != cell(first) }) {
 			return "(various)"
@@ -101,7 +119,7 @@ func idRow(ids []ID) []string {
 	}
 	next := common(func(id ID) string { return problems.NameAmong(id.Holder.Next, id.Holder.Node) })
 	meta := common(func(id ID) string { return id.Holder.Meta })
-	return []string{name, holder, localTime(first.since()), next, common(ID.priorities), first.state(), meta}
+	return []string{name, holder, localTime(first.since()), next, common(ID.priorities), state, meta}
 }
 
 // groupAlike returns the items of each row. More than maxAlike items with the same key share the row

@@ -91,10 +91,12 @@ type ID struct {
 	Problem  problems.Kind     `json:"problem,omitempty"`
 	Severity problems.Severity `json:"severity"`
 	cronline.Source
+	Set *problems.SetSummary `json:"set,omitempty"` // nil unless the id is a set
 
 	problem problems.Problem
 	origin  cronline.Origin
 	isJob   bool
+	inSet   bool
 }
 
 // New returns the view of a report. The caller sets Server, or Coordinator and Expect.
@@ -106,15 +108,14 @@ func New(report highlander.Report, now time.Time) View {
 		Problems: assessment.Problems,
 		Pause:    report.Pause,
 		Missing:  report.Missing,
-		News:     problems.NewsOf(report.IDs),
+		News:     assessment.News(),
 		// An empty list is not null.
 		Members: []Member{}, Holders: []Holder{}, IDs: []ID{},
 	}
 
 	held := map[string]int{}
 	for _, status := range assessment.IDs {
-		problem, _ := assessment.ProblemOf(status.ID)
-		id := newID(status, problem)
+		id := newID(status, assessment)
 		v.IDs = append(v.IDs, id)
 		if id.Holder.Node != "" {
 			v.Holders = append(v.Holders, id.Holder)
@@ -136,7 +137,7 @@ func (v View) Find(id string) (ID, bool) {
 	return v.IDs[i], true
 }
 
-// WithJobs returns the view of an id in which the name of a crontab has the problem of a job
+// WithJobs returns the view of an id in which a crontab or set has the problem of a job
 // whose work is not being done, if it has no such problem itself.
 func (v View) WithJobs(id ID) ID {
 	if !engine.IsCrontab(id.Checkpoint) || id.Severity == problems.Error {
@@ -151,12 +152,19 @@ func (v View) WithJobs(id ID) ID {
 	return id
 }
 
-func newID(status highlander.IDStatus, problem problems.Problem) ID {
+func newID(status highlander.IDStatus, assessment problems.Assessment) ID {
+	problem, _ := assessment.ProblemOf(status.ID)
 	id := ID{IDStatus: status, Problem: problem.Kind, Severity: cmp.Or(problem.Severity, problems.OK), problem: problem}
-	id.origin = cronline.OriginOf(status.Checkpoint)
-	id.Source = id.origin.Source
-	_, err := cron.DecodeStatus(status.Checkpoint)
-	id.isJob = !errors.Is(err, cron.ErrNotJob)
+	if summary, isSet := assessment.Set(status.ID); isSet {
+		id.Set = &summary
+	}
+	if set := assessment.SetOf(status.ID); set != "" {
+		id.origin.Crontab, id.isJob, id.inSet = set, true, true
+	} else {
+		_, err := cron.DecodeStatus(status.Checkpoint)
+		id.origin, id.isJob = cronline.OriginOf(status.Checkpoint), !errors.Is(err, cron.ErrNotJob)
+		id.Source = id.origin.Source
+	}
 	if status.Holder.Node != "" {
 		id.Holder = Holder{Holder: status.Holder, TokenString: strconv.FormatUint(status.Holder.Token, 10)}
 	}

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
 	"time"
 
 	"highlander"
@@ -21,6 +23,7 @@ const (
 	movedEvery     = 50 * time.Millisecond // how often to look
 	passedOnWithin = 2 * time.Second       // by a node that gets an id for which it does not wait
 	forgetTimeout  = 15 * time.Second
+	maxForgetCalls = 16 // at once
 )
 
 // MoveAway moves an id, and returns the node that has it then.
@@ -34,7 +37,11 @@ func (c *Cluster) MoveAway(ctx context.Context, id, to string) (string, error) {
 	}
 	status, _ := FindID(report, id)
 	if crontab := cronline.OriginOf(status.Checkpoint).Crontab; crontab != "" {
-		return "", fmt.Errorf("%q moves only with its crontab; move %q instead", id, crontab)
+		noun := "crontab"
+		if isSet(report, crontab) {
+			noun = "set"
+		}
+		return "", fmt.Errorf("%q moves only with its %s; move %q instead", id, noun, crontab)
 	}
 	before := status.Holder
 	if before.Node == "" {
@@ -153,6 +160,9 @@ func (c *Cluster) Forget(ctx context.Context, id string) error {
 	if !listed {
 		return fmt.Errorf(`the cluster does not know %q; "highlander status" lists its ids`, id)
 	}
+	if set := cronline.OriginOf(status.Checkpoint).Crontab; status.Holder.Node != "" && isSet(report, set) {
+		return fmt.Errorf("%q is a job of the set %q, which retires it once Set.List no longer returns it", id, set)
+	}
 	if status.Holder.Node != "" {
 		return fmt.Errorf("%q is held by %s; stop it on all nodes first", id, status.Holder.Node)
 	}
@@ -160,14 +170,29 @@ func (c *Cluster) Forget(ctx context.Context, id string) error {
 		return fmt.Errorf("%q is still wanted, so stop it on all nodes first; %s", id, why)
 	}
 
-	for _, job := range report.IDs { // no holder is left to retire the jobs of a crontab
-		if cronline.OriginOf(job.Checkpoint).Crontab == id {
-			if err := c.forget(ctx, job.ID); err != nil {
-				return fmt.Errorf("its job %q: %w", job.ID, err)
-			}
+	// No holder is left to retire the jobs of a crontab or set.
+	jobs := slices.DeleteFunc(report.IDs, func(job highlander.IDStatus) bool { return cronline.OriginOf(job.Checkpoint).Crontab != id })
+	for batch := range slices.Chunk(jobs, maxForgetCalls) {
+		var calls sync.WaitGroup
+		errs := make([]error, len(batch))
+		for i, job := range batch {
+			calls.Go(func() {
+				if err := c.forget(ctx, job.ID); err != nil {
+					errs[i] = fmt.Errorf("its job %q: %w", job.ID, err)
+				}
+			})
+		}
+		calls.Wait()
+		if err := cmp.Or(errs...); err != nil {
+			return err
 		}
 	}
 	return c.forget(ctx, id)
+}
+
+func isSet(report highlander.Report, id string) bool {
+	status, _ := FindID(report, id)
+	return cronline.IsSet(status.Checkpoint)
 }
 
 func (c *Cluster) forget(ctx context.Context, id string) (err error) {
