@@ -29,7 +29,11 @@ func (m *message) assess(sightings map[string]sighting, v View) {
 	for _, r := range m.IDs {
 		report.IDs = append(report.IDs, r.statusToAssess(sightings[r.ID]))
 	}
+	for _, job := range m.setJobs { // after their sets, as Assess requires
+		report.IDs = append(report.IDs, job.status)
+	}
 	assessment := problems.Assess(report, m.Seen)
+	m.assessment = assessment
 
 	var doubled []problems.Problem
 	for _, r := range m.IDs {
@@ -38,8 +42,11 @@ func (m *message) assess(sightings map[string]sighting, v View) {
 			problem = twoHoldersProblem(holders)
 			doubled = append(doubled, problem)
 		}
-		r.Problem, r.Severity, r.ProblemSince = problem.Kind, problem.Severity, problem.Since
-		r.ProblemDetail, r.ProblemOutput, r.ForgetCommand = problem.Detail, problem.Output, problem.ForgetCommand()
+		r.setProblem(problem)
+		r.Set = nil
+		if summary, isSet := assessment.Set(r.ID); isSet {
+			r.Set = &summary
+		}
 	}
 
 	m.Severity, m.Headline, m.Problems = assessment.Severity(), assessment.Headline(), assessment.Problems
@@ -50,13 +57,22 @@ func (m *message) assess(sightings map[string]sighting, v View) {
 		m.Headline = "Every id has a holder." // the source does not say whether the children fail
 	}
 
-	worst := assessment.Worst()
+	m.worst = assessment.Worst()
 	if len(doubled) > 0 {
-		worst = doubled[0]
+		m.worst = doubled[0]
 	}
 	for _, r := range m.IDs {
-		r.InHeadline = r.Problem == worst.Kind && (r.ID == worst.Subject || worst.Count > 1)
+		r.noteHeadline(m.worst)
 	}
+}
+
+func (r *row) setProblem(p problems.Problem) {
+	r.Problem, r.Severity, r.ProblemSince = p.Kind, p.Severity, p.Since
+	r.ProblemDetail, r.ProblemOutput, r.ForgetCommand = p.Detail, p.Output, p.ForgetCommand()
+}
+
+func (r *row) noteHeadline(worst problems.Problem) {
+	r.InHeadline = r.Problem == worst.Kind && (r.ID == worst.Subject || worst.Count > 1)
 }
 
 // statusToAssess returns the status of the id with the holder that the page shows. For an id that

@@ -3,7 +3,7 @@
 import { isOpen, requestButton, toggleButton } from "./buttons.js";
 import { make, table } from "./dom.js";
 import { clock, colourOf, hostOf, nameAmong, since } from "./format.js";
-import { drawMarks, drawNext, drawResults, drawSchedule, drawSource, drawTicks, jobButtons, jobStateOf, pauseButton } from "./job.js";
+import { acknowledgeAllButton, drawMarks, drawNext, drawResults, drawSchedule, drawSource, drawTicks, jobButtons, jobStateOf, pauseButton } from "./job.js";
 import { holdersOf, state } from "./state.js";
 import { drawLastGap, drawTimeline } from "./timeline.js";
 
@@ -40,7 +40,14 @@ function jobCells(row, isCard) {
 }
 
 function holderCells(row, period) {
-  return [make("div", { class: "held" }, drawBadge(row), drawWhere(row)), drawTimeline(row, period)];
+  return [make("div", { class: "held" }, drawBadge(row), drawWhere(row), row.set && drawSet(row)), drawTimeline(row, period)];
+}
+
+// drawSet counts the jobs of a set, of which the list has only a few.
+function drawSet({ id, set }) {
+  const counts = ["running", "queued", "paused", "failing"].filter((name) => set[name]).map((name) => `, ${set[name].toLocaleString()} ${name}`);
+  const isShortened = state.ids.filter((row) => row.job?.crontab === id).length < set.jobs;
+  return make("p", { class: "note set" }, set.jobs === 1 ? "1 job" : `${set.jobs.toLocaleString()} jobs`, counts, isShortened && "; search for an id to see more");
 }
 
 function buttonsOf(row) {
@@ -48,6 +55,7 @@ function buttonsOf(row) {
   const canMove = state.moves && row.next && !row.job?.crontab;
   return [
     canControl && row.crontab && pauseButton(row.id, row.crontab.paused),
+    canControl && row.set?.failing > 0 && acknowledgeAllButton(row.id),
     canControl && row.job && jobButtons(row),
     canMove && moveButton(row),
     state.forgets && row.forget_command && forgetButton(row.id),
@@ -58,7 +66,7 @@ function moveButton(row) {
   const { id, next } = row, to = nameIn(row, next);
   const runs = state.ids.filter((other) => other.job?.running && (other.id === id || other.job.crontab === id)).map((other) => other.id);
   const names = runs.slice(0, namedRuns).join(", ") + (runs.length > namedRuns ? ` and ${runs.length - namedRuns} more` : "");
-  const question = `Move ${id} to ${to}?` + (names && ` This may interrupt the run of ${names}.`);
+  const question = `Move ${id} to ${to}?` + (row.set?.running ? " This may interrupt the runs in progress." : names && ` This may interrupt the run of ${names}.`);
   // The host's name outlasts a restart of its node, but on a shared host it may select a node that runs other ids.
   const isShared = state.nodes.some(({ node }) => node !== next && hostOf(node) === hostOf(next));
   const values = { id, to: isShared ? next : hostOf(next) };
@@ -73,7 +81,7 @@ function forgetButton(id) {
 function drawDetails(row, period) {
   return make("div", { class: "details" },
     state.token && make("p", { class: "note" }, "Output and buttons are hidden. The top of the page says how to see them."),
-    row.job ? [drawWhere(row), drawTicks(row.job), drawResults(row)] : drawLastGap(row, period),
+    row.job ? [drawWhere(row), drawTicks(row), drawResults(row)] : drawLastGap(row, period),
     !row.job && !row.history && row.spans.length < 2 && make("p", { class: "note" }, "No earlier holder is recorded."),
     row.history && table(["lease ended", "host", "reason"], row.history.map((end) => [clock(end.time), hostOf(end.node), end.reason])));
 }
@@ -83,6 +91,7 @@ export function stateOf(row) {
   if (row.state === "finished") return "finished";
   if (holdersOf(row).length === 0) return "not held"; // without a problem, a job that leaves or follows its crontab
   if (row.job) return jobStateOf(row);
+  if (row.set) return "set";
   return row.crontab ? "crontab" : "running";
 }
 

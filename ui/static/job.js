@@ -33,6 +33,8 @@ function notesOf(result) {
   return [result.manual && "triggered", result.acknowledged && "acknowledged", attempts, background, result.error].filter(Boolean);
 }
 
+const groupName = (inSet) => (inSet ? "set" : "crontab");
+
 const summaryOf = (result) => [outcomeOf(result), runTime(result), hostOf(result.node)].filter(Boolean).join(", ");
 
 // nextText says when a job runs next. A duration is the same in every zone.
@@ -68,11 +70,11 @@ export const drawSource = ({ file, line, command }) =>
   line && make("p", { class: "source" }, `line ${line}`, file && ` of ${file}`, command && [": ", make("code", {}, command)]);
 
 // drawTicks shows the whole schedule, the next tick and the last success.
-export function drawTicks(job) {
+export function drawTicks({ job, in_set: inSet }) {
   return make("p", { class: "note ticks" }, make("code", {}, job.schedule), ` (${job.zone})`,
     job.next && ", next tick " + timeInBothZones(job.next, job.zone),
     job.queued && ", queued behind other runs",
-    job.paused_by_crontab && ", paused with its crontab",
+    job.paused_by_crontab && `, paused with its ${groupName(inSet)}`,
     job.last_success && `, last success ${since(job.last_success)} ago`);
 }
 
@@ -95,17 +97,19 @@ export function drawResults(row) {
 
 const actionButton = (id, text, action, done, question) => requestButton(text, id, { url: "api/job", values: { id, action }, done: `${id} ${done}.`, question });
 
-// pauseButton pauses or resumes a job, or a whole crontab.
+// pauseButton pauses or resumes a job, or a whole crontab or set.
 export const pauseButton = (id, paused) => (paused ? actionButton(id, "resume", "resume", "is resumed") : actionButton(id, "pause", "pause", "is paused"));
 
-const resumeCrontabButton = (name) => actionButton(name, "resume crontab", "resume", "is resumed", `Resume the whole crontab ${name}?`);
+const resumeAllButton = (name, group) => actionButton(name, `resume ${group}`, "resume", "is resumed", `Resume the whole ${group} ${name}?`);
+
+export const acknowledgeAllButton = (id) => actionButton(id, "acknowledge all", "reset", "is acknowledged", `Acknowledge the failures of all jobs of ${id}? This starts no run.`);
 
 // jobButtons returns the buttons that apply to a job. Those that come and go with its runs are last
 // and ask first, because they may change under the pointer.
-export function jobButtons({ id, job, job_failing: isFailing }) {
+export function jobButtons({ id, job, job_failing: isFailing, in_set: inSet }) {
   const canStart = !job.running || job.earlier; // earlier runs show that runs may overlap
   return [
-    job.paused_by_crontab ? resumeCrontabButton(job.crontab) : pauseButton(id, job.paused),
+    job.paused_by_crontab ? resumeAllButton(job.crontab, groupName(inSet)) : pauseButton(id, job.paused),
     canStart && actionButton(id, "run now", "trigger", "was triggered", `Run ${id} now?`),
     job.running && actionButton(id, "stop", "stop", "was told to stop", `Stop the runs of ${id} that are going?`),
     isFailing && actionButton(id, "acknowledge", "reset", "is acknowledged", `Acknowledge the failure of ${id}? This starts no run.`),

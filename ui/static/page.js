@@ -1,7 +1,7 @@
 // Asks the server again and again, and draws its answer. The server decides what is a problem.
 
 import { readAddress, scrollToAddress, writeAddress } from "./address.js";
-import { handleClicks, shorten } from "./buttons.js";
+import { handleClicks, openKeys, shorten } from "./buttons.js";
 import { $, make, update, visible } from "./dom.js";
 import { clock, shortenNodes } from "./format.js";
 import { drawHosts } from "./hosts.js";
@@ -12,6 +12,8 @@ import { keepSteady } from "./steady.js";
 import { drawToken, tokenHeaders } from "./token.js";
 
 const shownLines = 6;     // of problems and of news, until the list is opened
+const askedRows = 10;     // with askedLetters, this keeps a URL short enough for any proxy
+const askedLetters = 200;
 const patienceMs = 3000;  // after which a late answer makes the page stale
 const timeoutMs = 25_000; // longer than the server waits for the cluster, twice
 
@@ -25,6 +27,13 @@ async function follow() {
   draw();
 }
 
+// stateQuery says which jobs of sets are wanted, because an answer has only a few of them.
+function stateQuery() {
+  const query = new URLSearchParams(openKeys().filter((key) => key.startsWith("id ")).slice(-askedRows).map((key) => ["open", key.slice("id ".length)]));
+  if ($("search").value) query.set("search", $("search").value.slice(0, askedLetters));
+  return query.size ? "?" + query : "";
+}
+
 // ask fetches the state, and returns the length of its text.
 async function ask() {
   const late = setTimeout(() => {
@@ -34,7 +43,7 @@ async function ask() {
   }, patienceMs);
 
   try {
-    const answer = await fetch(urlOf("api/state"), { headers: tokenHeaders(), signal: AbortSignal.timeout(timeoutMs) });
+    const answer = await fetch(urlOf("api/state" + stateQuery()), { headers: tokenHeaders(), signal: AbortSignal.timeout(timeoutMs) });
     if (!answer.ok) throw new Error(`status ${answer.status}`);
     const text = await answer.text(), message = JSON.parse(text);
     if (!message.ids) throw new Error("another server has answered");
