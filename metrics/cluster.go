@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -18,7 +19,8 @@ var (
 )
 
 // OfCluster returns how many nodes a cluster has, and the problems of all its ids. Each scrape asks
-// the cluster, which takes a second at most. A metric is absent without an answer.
+// the cluster, which takes a second at most. A metric is absent without an answer. The problems of a
+// set's jobs have the id of the set.
 func OfCluster(c highlander.Cluster) prometheus.Collector {
 	describe := func(descs chan<- *prometheus.Desc) {
 		descs <- membersDesc
@@ -43,9 +45,16 @@ func collectProblems(assessment problems.Assessment, metrics chan<- prometheus.M
 			metrics <- prometheus.MustNewConstMetric(problemDesc, prometheus.GaugeValue, 1, "", string(p.Kind), string(p.Severity))
 		}
 	}
+	type series struct {
+		id   string
+		kind problems.Kind
+	}
+	isSent := map[series]bool{}
 	for _, id := range assessment.IDs {
-		if p, found := assessment.ProblemOf(id.ID); found {
-			metrics <- prometheus.MustNewConstMetric(problemDesc, prometheus.GaugeValue, 1, labelOf(id.ID), string(p.Kind), string(p.Severity))
+		p, found := assessment.ProblemOf(id.ID)
+		if s := (series{cmp.Or(assessment.SetOf(id.ID), id.ID), p.Kind}); found && !isSent[s] {
+			isSent[s] = true
+			metrics <- prometheus.MustNewConstMetric(problemDesc, prometheus.GaugeValue, 1, labelOf(s.id), string(p.Kind), string(p.Severity))
 		}
 	}
 }

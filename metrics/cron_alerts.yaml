@@ -1,5 +1,6 @@
 # Rules for scheduled jobs. Load alerts.yaml, too: it reports when all replicas are gone.
 # Every replica reports the same values, except one that is cut off from the cluster.
+# A set of jobs has one id, whose gauges are sums, so it raises each alert once.
 groups:
   - name: highlander-cron
     rules:
@@ -7,7 +8,7 @@ groups:
       # A pause or "highlander cron reset" ends it at once.
       - alert: HighlanderJobFailed
         expr: >
-          min by (id) (highlander_cron_last_run_failed) == 1
+          min by (id) (highlander_cron_last_run_failed) > 0
           or (max by (id) (increase(highlander_cron_ticks_total{outcome=~"failed|timed-out|interrupted"}[15m])) > 0
           unless max by (id) (highlander_cron_paused) == 1
           unless time() - max by (id) (highlander_cron_acknowledged_timestamp_seconds) <= 15 * 60)
@@ -39,7 +40,7 @@ groups:
           description: "`highlander status` names the run in its way."
 
       - alert: HighlanderJobClockAhead
-        expr: min by (id) (highlander_cron_clock_ahead) == 1
+        expr: min by (id) (highlander_cron_clock_ahead) > 0
         for: 5m
         annotations:
           summary: "{{ $labels.id }} does not run, because its last tick is in the future"

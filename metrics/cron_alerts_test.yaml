@@ -148,3 +148,16 @@ tests:
             exp_annotations:
               summary: "a crontab has had no job for 15 minutes"
               description: "`highlander status` names it and its host."
+
+  - name: a set raises one alert for all of its failed jobs
+    interval: 1m
+    input_series:
+      - {series: 'highlander_cron_last_run_failed{id="invoice", instance="x"}', values: "0x9 250x40"}
+    alert_rule_test:
+      - eval_time: 45m
+        alertname: HighlanderJobFailed
+        exp_alerts:
+          - exp_labels: {id: invoice}
+            exp_annotations:
+              summary: "a run of invoice has failed, timed out or was interrupted"
+              description: "`highlander cron list` shows the node and the error."
