@@ -197,7 +197,7 @@ func (h *listHolder) apply(ctx context.Context, l list, began time.Time) error {
 	problem := l.invalid
 	if kept := h.keptDespite(l, report); len(kept) > 0 {
 		l.all = kept
-		problem = fmt.Errorf("the list is empty; its %d former jobs do not run, and are retired if it stays empty for %v", len(kept), emptyListWait)
+		problem = fmt.Errorf("the list is empty; its %d former jobs do not run, and are retired if it stays empty for an hour", len(idsOf(kept)))
 	}
 	h.showProblem(ctx, problem)
 
@@ -237,7 +237,7 @@ func (h *listHolder) keptDespite(l list, report highlander.Report) []Job {
 			former = append(former, Job{ID: r.ID})
 		}
 	}
-	if len(former) < 2 || time.Since(h.emptySince) >= emptyListWait {
+	if len(idsOf(former)) < 2 || time.Since(h.emptySince) >= emptyListWait {
 		return nil
 	}
 	return former
