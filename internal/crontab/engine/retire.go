@@ -3,13 +3,14 @@ package engine
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"highlander"
 	"highlander/cron"
+	"highlander/internal/base/async"
 	"highlander/internal/base/retry"
 	"highlander/internal/crontab/cronline"
 )
@@ -66,8 +67,10 @@ func (h *nameHolder) retire(ctx context.Context) time.Duration {
 		_, awaitsSuccessor := h.successors[id]
 		return held[id] || awaitsSuccessor || remaining[id].mayBeAwaited()
 	})
-	for _, id := range forgetAll(ctx, ready, func(id string) bool { return h.forget(ctx, id, remaining[id]) }) {
-		delete(remaining, id)
+	for i, err := range async.Each(ctx, ready, maxForgetCalls, func(id string) error { return h.forget(ctx, id, remaining[id]) }) {
+		if err == nil || errors.Is(err, highlander.ErrUnknownID) {
+			delete(remaining, ready[i])
+		}
 	}
 	maps.DeleteFunc(h.closed, func(id string, _ bool) bool { _, ok := remaining[id]; return !ok })
 	if len(remaining) > 0 {
@@ -76,37 +79,18 @@ func (h *nameHolder) retire(ctx context.Context) time.Duration {
 	return reviewInterval
 }
 
-// forgetAll calls forget for the ids, several at a time, until ctx ends. It returns the ids for which forget has
-// returned true.
-func forgetAll(ctx context.Context, ids []string, forget func(id string) bool) (gone []string) {
-	for batch := range slices.Chunk(ids, maxForgetCalls) {
-		var calls sync.WaitGroup
-		isGone := make([]bool, len(batch))
-		for i, id := range batch {
-			calls.Go(func() { isGone[i] = ctx.Err() == nil && forget(id) })
+// ForgetJobs calls forget for each job of the named crontab or set in the report, until a call fails. Call it when the
+// name itself is forgotten, because no holder retires the jobs then.
+func ForgetJobs(ctx context.Context, report highlander.Report, name string, forget func(context.Context, string) error) error {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	async.Each(ctx, removedJobs(report, name, nil, nil), maxForgetCalls, func(job removedJob) error {
+		if err := forget(ctx, job.ID); err != nil && !errors.Is(err, highlander.ErrUnknownID) {
+			fail(fmt.Errorf("its job %q: %w", job.ID, err))
 		}
-		calls.Wait()
-		for i, id := range batch {
-			if isGone[i] {
-				gone = append(gone, id)
-			}
-		}
-	}
-	return gone
-}
-
-// ForgetJobs calls forget for each job of the named crontab or set in the report, and returns how many of them are
-// gone, and how many are left. Call it when the name itself is forgotten, because no holder retires the jobs then.
-func ForgetJobs(ctx context.Context, report highlander.Report, name string, forget func(context.Context, string) error) (gone, left int) {
-	var ids []string
-	for _, job := range removedJobs(report, name, nil, nil) {
-		ids = append(ids, job.ID)
-	}
-	gone = len(forgetAll(ctx, ids, func(id string) bool {
-		err := forget(ctx, id)
-		return err == nil || errors.Is(err, highlander.ErrUnknownID)
-	}))
-	return gone, len(ids) - gone
+		return nil
+	})
+	return context.Cause(ctx)
 }
 
 // ForgetFollowers implements [hooks.Leader]. It waits for runs that still drain on another node, and gives up if the
@@ -116,10 +100,7 @@ func (n nameService) ForgetFollowers(ctx context.Context) {
 	for again := true; again; again = retry.Sleep(ctx, retryInterval) {
 		report, err := c.Inspect(ctx)
 		isBack := slices.ContainsFunc(report.IDs, func(id highlander.IDStatus) bool { return id.ID == name })
-		if isBack || errors.Is(err, highlander.ErrClosed) {
-			return
-		}
-		if _, left := ForgetJobs(ctx, report, name, c.Forget); left == 0 && err == nil {
+		if isBack || errors.Is(err, highlander.ErrClosed) || err == nil && ForgetJobs(ctx, report, name, c.Forget) == nil {
 			return
 		}
 	}
@@ -136,21 +117,24 @@ func (r removedJob) mayBeAwaited() bool {
 	return (run.Manual || hasFailed) && time.Since(run.Started.Add(run.Duration)).Abs() < readTime
 }
 
-// forget deletes the records of one removed job from the cluster, and reports whether they are
-// gone.
-func (h *nameHolder) forget(ctx context.Context, id string, last removedJob) bool {
+// forget deletes the records of one removed job from the cluster.
+func (h *nameHolder) forget(ctx context.Context, id string, last removedJob) error {
 	if err := h.set.cluster.Forget(ctx, id); err != nil {
-		return errors.Is(err, highlander.ErrUnknownID)
+		return err
 	}
 
 	// With its records deleted, the status no longer shows the job, so only the log can tell that
 	// its last run was interrupted. That is not needed for a job that has only changed its id,
 	// because its history continues under its new id.
 	if run, ok := last.unfinishedRun(); ok && last.origin.NewID == "" {
-		h.log.Warn("the last run of a job that is no longer in the "+h.set.noun()+" was interrupted", "job", id, "tick", run.Tick.Format(time.RFC3339), "ran_on", run.Node)
+		message := "the last run of a job that is no longer in the crontab was interrupted"
+		if h.set.List != nil {
+			message = "the last run of a job that is no longer in the set was interrupted"
+		}
+		h.log.Warn(message, "job", id, "tick", run.Tick.Format(time.RFC3339), "ran_on", run.Node)
 	}
 	h.log.Info("a job that is no longer in the "+h.set.noun()+" is retired", "job", id, "paused", last.status.Paused)
-	return true
+	return nil
 }
 
 // unfinishedRun returns the last run of a removed job that has no holder, and true if that run was

@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"sync"
 	"time"
 
 	"highlander"
@@ -14,6 +12,7 @@ import (
 	"highlander/internal/base/nodename"
 	"highlander/internal/base/retry"
 	"highlander/internal/crontab/cronline"
+	"highlander/internal/crontab/engine"
 	"highlander/internal/ops/problems"
 	"highlander/internal/ops/rollout"
 )
@@ -23,7 +22,6 @@ const (
 	movedEvery     = 50 * time.Millisecond // how often to look
 	passedOnWithin = 2 * time.Second       // by a node that gets an id for which it does not wait
 	forgetTimeout  = 15 * time.Second
-	maxForgetCalls = 16 // at once
 )
 
 // MoveAway moves an id, and returns the node that has it then.
@@ -170,22 +168,8 @@ func (c *Cluster) Forget(ctx context.Context, id string) error {
 		return fmt.Errorf("%q is still wanted, so stop it on all nodes first; %s", id, why)
 	}
 
-	// No holder is left to retire the jobs of a crontab or set.
-	jobs := slices.DeleteFunc(report.IDs, func(job highlander.IDStatus) bool { return cronline.OriginOf(job.Checkpoint).Crontab != id })
-	for batch := range slices.Chunk(jobs, maxForgetCalls) {
-		var calls sync.WaitGroup
-		errs := make([]error, len(batch))
-		for i, job := range batch {
-			calls.Go(func() {
-				if err := c.forget(ctx, job.ID); err != nil {
-					errs[i] = fmt.Errorf("its job %q: %w", job.ID, err)
-				}
-			})
-		}
-		calls.Wait()
-		if err := cmp.Or(errs...); err != nil {
-			return err
-		}
+	if err := engine.ForgetJobs(ctx, report, id, c.forget); err != nil {
+		return err
 	}
 	return c.forget(ctx, id)
 }
