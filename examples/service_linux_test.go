@@ -27,10 +27,7 @@ import (
 func TestServiceRelaysEveryOrderThroughAKill(t *testing.T) {
 	servers.Need(t, "postgres")
 	t.Parallel()
-	binary := filepath.Join(t.TempDir(), "service")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", binary, "./service").CombinedOutput(); err != nil {
-		t.Fatalf("build the example: %v\n%s", err, out)
-	}
+	binary := build(t, "service")
 
 	for _, leases := range []string{"postgres", "embedded"} {
 		t.Run(leases, func(t *testing.T) {
@@ -83,11 +80,37 @@ func TestServiceRelaysEveryOrderThroughAKill(t *testing.T) {
 	}
 }
 
+// build builds an example, and returns the path of its binary.
+func build(t *testing.T, name string) string {
+	t.Helper()
+	binary := filepath.Join(t.TempDir(), name)
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", binary, "./"+name).CombinedOutput(); err != nil {
+		t.Fatalf("build the example: %v\n%s", err, out)
+	}
+	return binary
+}
+
+// database is a new PostgreSQL server.
+type database struct {
+	t      *testing.T
+	server *servers.Postgres
+	db     *pgxpool.Pool
+}
+
+func startDatabase(t *testing.T) database {
+	t.Helper()
+	server, err := servers.StartPostgres()
+	must(t, err)
+	t.Cleanup(func() { must(t, server.Close()) })
+	db, err := pgxpool.New(t.Context(), server.URL())
+	must(t, err)
+	t.Cleanup(db.Close)
+	return database{t, server, db}
+}
+
 // shop is two replicas of the example service, and their database.
 type shop struct {
-	t        *testing.T
-	server   *servers.Postgres
-	db       *pgxpool.Pool
+	database
 	cluster  highlander.Cluster // the test's own node
 	replicas [2]*process
 	public   [2]string
@@ -103,21 +126,16 @@ type message struct {
 
 func startShop(t *testing.T, binary string, embedded bool) *shop {
 	t.Helper()
-	server, err := servers.StartPostgres()
-	must(t, err)
-	t.Cleanup(func() { must(t, server.Close()) })
-	s := &shop{t: t, server: server, messages: make(chan message, 1000)}
-	s.db, err = pgxpool.New(t.Context(), server.URL())
-	must(t, err)
-	t.Cleanup(s.db.Close)
+	s := &shop{database: startDatabase(t), messages: make(chan message, 1000)}
 
 	// The test's node is the oldest, so an embedded cluster keeps its coordinator at the kill.
-	ownURL, replicaURL := server.URL(), func() string { return "" }
+	ownURL, replicaURL := s.server.URL(), func() string { return "" }
 	if embedded {
 		addr := servers.FreeAddr()
 		ownURL = "gossip://" + addr + "?expect=1"
 		replicaURL = func() string { return "gossip://" + servers.FreeAddr() + "?expect=2&join=" + addr }
 	}
+	var err error
 	s.cluster, err = highlander.Open(t.Context(), ownURL)
 	must(t, err)
 	t.Cleanup(func() { must(t, s.cluster.Close()) })
@@ -130,7 +148,7 @@ func startShop(t *testing.T, binary string, embedded bool) *shop {
 				t.Errorf("replica %d prints %q", i, line)
 			}
 			s.messages <- m
-		}, "DATABASE_URL="+server.URL(), "env", "HIGHLANDER_CLUSTER="+replicaURL(), binary, "-addr", s.public[i], "-admin", s.admin[i])
+		}, "DATABASE_URL="+s.server.URL(), "env", "HIGHLANDER_CLUSTER="+replicaURL(), binary, "-addr", s.public[i], "-admin", s.admin[i])
 	}
 	for i := range s.replicas {
 		s.awaitPage(i, "/readyz", "")
@@ -193,13 +211,13 @@ func (s *shop) trigger(job string) {
 	eventually(s.t, func() error { return cron.NewClient(s.cluster).Trigger(s.t.Context(), job) })
 }
 
-func (s *shop) exec(sql string) {
+func (s database) exec(sql string) {
 	s.t.Helper()
 	_, err := s.db.Exec(s.t.Context(), sql)
 	must(s.t, err)
 }
 
-func (s *shop) awaitTrue(query string) {
+func (s database) awaitTrue(query string) {
 	s.t.Helper()
 	eventually(s.t, func() error {
 		var ok bool

@@ -25,6 +25,7 @@ var goSources = []string{
 	"cron/example_test.go",
 	"example_test.go",
 	"examples/app/main.go",
+	"examples/billing/*.go",
 	"examples/forward/main.go",
 	"examples/guides/*_test.go",
 	"examples/poller/main.go",
