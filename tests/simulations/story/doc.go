@@ -13,6 +13,7 @@
 //
 //	go test ./tests/simulations/story -run DrawnStories -seeds 20000   # seeds 1 to 20000; see also -first-seed
 //	go test ./tests/simulations/story -run DrawnStories -seed 17 -v    # one story, with its whole journal
+//	go test ./tests/simulations/story -run Drawn -sets -seeds 5000     # only the stories with a [Set]
 //	go test ./tests/simulations/story -run DrawnEmbedded -embedded-seeds 500
 //	go test ./tests/simulations/story -run DrawnCrowd -crowd-seeds 500
 //	go test ./tests/simulations/story -run DrawnSickStories -sick-seeds 500

@@ -94,6 +94,9 @@ func (d dice) story(c Cluster) Story {
 func (d dice) finish(s *Story) {
 	if s.IsTangled && len(s.Events) > 1 {
 		s.tangle()
+		if s.Program.Crontab == nil && d.chance(25) {
+			d.addSet(s)
+		}
 		return
 	}
 

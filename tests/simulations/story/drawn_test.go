@@ -26,6 +26,7 @@ var (
 	oneSeed       = flag.Uint64("seed", 0, "play only the story of this seed, and log its whole journal")
 	onlyKind      = flag.String("cluster", "", "skip the seeds whose cluster is not of this kind")
 	onlyCrontabs  = flag.Bool("crontabs", false, "skip the seeds that have no crontab")
+	onlySets      = flag.Bool("sets", false, "skip the seeds that have no set")
 	maxFailed     = flag.Int64("max-failed", 5, "stop after so many stories have broken a rule of safety")
 )
 
@@ -114,7 +115,7 @@ func playSeeds(t *testing.T, draw func(seed uint64) Story, count uint64, shares 
 				if *onlyKind != "" && draw(seed).Cluster.Kind != Kind(*onlyKind) {
 					continue
 				}
-				if *onlyCrontabs && draw(seed).Program.Crontab == nil {
+				if *onlyCrontabs && draw(seed).Program.Crontab == nil || *onlySets && draw(seed).Program.Set == nil {
 					continue
 				}
 				t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -138,7 +139,7 @@ func playSeeds(t *testing.T, draw func(seed uint64) Story, count uint64, shares 
 	for i, share := range shares {
 		got, all := counts[i].Load(), played.Load()
 		t.Logf("%d of %d stories %s", got, all, share.name)
-		if all >= share.sample && got*100 < all*share.percent {
+		if all >= share.sample && !*onlySets && got*100 < all*share.percent {
 			t.Errorf("fewer than %d %% of the stories %s", share.percent, share.name)
 		}
 	}

@@ -53,6 +53,7 @@ type Journal struct {
 	Sides       []Side
 	Sickness    *Sickness // nil unless the story has a [Sicken]
 	Heard       []*Heard
+	Tables      []*Table // of a [Set]
 
 	// PastTicks has the times at which operators have triggered past ticks. The first of those ticks is an
 	// hour before the story, the second two hours, and so on.

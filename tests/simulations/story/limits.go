@@ -33,6 +33,9 @@ const (
 	busyGrace       = 40 * time.Second // the same, while anything runs
 	reportWait      = 10 * time.Second // for a report on an open run, on a server or with a quorum
 
+	// docs/go/job-sets.md
+	listInterval = time.Minute
+
 	// the help of "highlander cron trigger"
 	waitVacancy = 30 * time.Second
 	waitOutage  = 2 * time.Minute

@@ -50,12 +50,16 @@ type world struct {
 	end context.CancelFunc
 
 	outage, request sync.WaitGroup // see Meanwhile
+	edits           sync.WaitGroup // see Edit and BreakList
 
 	hasAccount atomic.Bool
 	isQuiet    atomic.Bool // all events are over
 }
 
 func (w *world) play(s Story) *Journal {
+	if set := s.Program.Set; set != nil {
+		w.storeTable(set.Rows).Refreshed = 0
+	}
 	for _, r := range s.Replicas {
 		time.Sleep(startInterval)
 		w.replicas = append(w.replicas, w.startReplica(r))
@@ -75,6 +79,7 @@ func (w *world) play(s Story) *Journal {
 
 	w.outage.Wait()
 	w.request.Wait()
+	w.edits.Wait()
 	from := now()
 	w.isQuiet.Store(true)
 	time.Sleep(s.Quiet)

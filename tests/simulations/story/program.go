@@ -14,6 +14,7 @@ type Program struct {
 	Workers []Worker
 	Jobs    []Job
 	Crontab *Crontab // may be nil
+	Set     *Set     // may be nil; not with a Crontab
 	Account *Account // may be nil
 
 	Messages  bool // the replicas have --notify, --on-failure and --on-recovery
@@ -31,6 +32,17 @@ func (p Program) children() []Child {
 		children = append(children, j.Child)
 	}
 	return children
+}
+
+// lines returns the lines of the crontab or the set.
+func (p Program) lines() []Line {
+	switch {
+	case p.Crontab != nil:
+		return p.Crontab.Lines
+	case p.Set != nil:
+		return p.Set.Lines
+	}
+	return nil
 }
 
 // Child has the options and the behaviour that apply to both a worker and a job.

@@ -54,9 +54,12 @@ func (j *Journal) format(lines []line) string {
 	}
 	if crontab := s.Program.Crontab; crontab != nil {
 		fmt.Fprintf(&b, "  %s with %s, MaxRuns %d\n", crontabName, describe(crontab.Placement), crontab.MaxRuns)
-		for _, line := range crontab.Lines {
-			fmt.Fprintf(&b, "    %s\n", describe(line))
-		}
+	}
+	if set := s.Program.Set; set != nil {
+		fmt.Fprintf(&b, "  the set %s with %s, MaxRuns %d, rows %v\n", crontabName, describe(set.Placement), set.MaxRuns, set.Rows)
+	}
+	for _, line := range s.Program.lines() {
+		fmt.Fprintf(&b, "    %s\n", describe(line))
 	}
 	for i, span := range j.Events {
 		fmt.Fprintf(&b, "  %s to %s: %s\n", clock(span.From), clock(span.To), describe(s.Events[i].Action))
@@ -75,8 +78,7 @@ func (j *Journal) spreads(id string) bool {
 
 // isOfCrontab reports whether an id of the journal is that of the crontab or of one of its lines.
 func (j *Journal) isOfCrontab(id string) bool {
-	c := j.Story.Program.Crontab
-	return c != nil && (id == crontabName || slices.ContainsFunc(c.Lines, func(l Line) bool { return l.ID == id }))
+	return id == crontabName || slices.ContainsFunc(j.Story.Program.lines(), func(l Line) bool { return l.ID == id })
 }
 
 // line is one moment of a journal. Its id is empty if it concerns all.
@@ -105,6 +107,9 @@ func (j *Journal) lines() []line {
 			add(cut.From, "", "the link of %s is down", j.Sickness.Host)
 			add(cut.To, "", "the link of %s is up", j.Sickness.Host)
 		}
+	}
+	for _, t := range j.Tables {
+		add(t.From, crontabName, "the table has %v", t.Rows)
 	}
 	for _, c := range j.Commands {
 		add(c.To, c.ID, "%s returns %v", c.Verb, c.Err)

@@ -38,7 +38,7 @@ func (c *crontabRule) check() {
 		c.checkPauseShown(s)
 		c.checkNoneOverdue(s)
 	}
-	c.checkMaxRuns()
+	c.checkMaxRuns(c.program.Crontab.MaxRuns)
 	c.checkRetired()
 }
 

@@ -13,8 +13,7 @@ func (c *crontabRule) runsBeside(r *Run) []*Run {
 }
 
 // checkMaxRuns requires that no process has more runs of the crontab than it may.
-func (c *crontabRule) checkMaxRuns() {
-	limit := c.program.Crontab.MaxRuns
+func (c *crontabRule) checkMaxRuns(limit int) {
 	for _, r := range c.Runs {
 		if limit > 0 && r.CrontabVersion != 0 && len(c.runsBeside(r)) > limit {
 			c.failf(r.ID, r.From, "%v has more than %d runs", r.Process, limit)

@@ -19,11 +19,10 @@ func (c onceRule) check() {
 	}
 
 	c.checkAccountOnce()
-	if crontab := c.program.Crontab; crontab != nil {
-		for _, line := range crontab.Lines {
-			c.checkLineOnce(line)
-		}
+	for _, line := range c.program.lines() {
+		c.checkLineOnce(line)
 	}
+	setRule(c).checkSafety()
 
 	for _, run := range c.Runs {
 		c.checkDaemon(run)

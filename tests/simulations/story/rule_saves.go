@@ -15,10 +15,8 @@ func (c savesRule) check() {
 	for _, job := range c.program.Jobs {
 		c.checkJobPauses(job)
 	}
-	if crontab := c.program.Crontab; crontab != nil {
-		for _, line := range crontab.Lines {
-			c.checkLinePauses(line)
-		}
+	for _, line := range c.program.lines() {
+		c.checkLinePauses(line)
 	}
 }
 
@@ -57,7 +55,7 @@ func (c savesRule) isPaused(job Job, t time.Duration) bool {
 func (c savesRule) checkLinePauses(line Line) {
 	for _, pause := range slices.Concat(c.pausesOf(line.ID), c.pausesOf(crontabName)) {
 		for _, r := range c.runs[line.ID] {
-			if pause.From < r.From && r.From < pause.To {
+			if pause.From < r.From && r.From < pause.To && line.isScheduled(r.Tick) {
 				c.failf(line.ID, r.From, "tick %s starts during a pause", clock(r.Tick))
 			}
 		}

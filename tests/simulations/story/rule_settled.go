@@ -80,6 +80,7 @@ func (c settledRule) check() {
 		}
 	}
 	c.checkLines(settled)
+	setRule(c).checkSettled(settled)
 	c.checkAccount(settled)
 	statusRule(c).checkNoClusterProblem()
 	statusRule(c).checkCopies(statusOf(crontabName))
@@ -147,19 +148,23 @@ func (c settledRule) checkTicks(job Job, settled Span, inTheWay []*Run, isPaused
 	}
 }
 
-// checkLines checks the ticks of the lines that are in all versions. A line waits for its own run, for the late runs
-// of other lines, and for a slot.
+// checkLines checks the ticks of the lines that are in all versions.
 func (c settledRule) checkLines(settled Span) {
 	crontab := c.program.Crontab
 	if crontab == nil {
 		return
 	}
 	for _, line := range filter(crontab.Lines, func(l Line) bool { return l.Only == 0 }) {
-		inTheWay := filter(c.Runs, func(r *Run) bool {
-			return r.ID == line.ID || r.CrontabVersion != 0 && (r.Tick < settled.From || crontab.MaxRuns > 0)
-		})
-		c.checkTicks(line.Job, settled, inTheWay, func(due Span) bool { return c.lineHasPause(line, due) })
+		c.checkLine(line, crontab.MaxRuns, settled)
 	}
+}
+
+// checkLine checks the ticks of a line. It waits for its own run, for the late runs of other lines, and for a slot.
+func (c settledRule) checkLine(line Line, maxRuns int, settled Span) {
+	inTheWay := filter(c.Runs, func(r *Run) bool {
+		return r.ID == line.ID || r.CrontabVersion != 0 && (r.Tick < settled.From || maxRuns > 0)
+	})
+	c.checkTicks(line.Job, settled, inTheWay, func(due Span) bool { return c.lineHasPause(line, due) })
 }
 
 // checkAccount requires that the children of the account run if it exists, and only then.

@@ -138,6 +138,9 @@ func TestExactStoriesDrawEveryKindOfEventAlone(t *testing.T) {
 			if !s.IsTangled && len(s.Events) > 1 {
 				t.Fatalf("the exact rules apply to seed %d, which has %d events", seed, len(s.Events))
 			}
+			if s.Program.Set != nil { // the exact rules have no model of a set
+				continue
+			}
 			for _, e := range filter(s.Events, Event.standsAlone) {
 				isDrawnAlone[kindOf(e)] = isDrawnAlone[kindOf(e)] || !s.IsTangled
 			}

@@ -34,6 +34,9 @@ func (p *process) services(program Program) map[string]highlander.Service {
 			return cmp.Or(p.crontab.Serve(ctx), highlander.ErrShutdown)
 		})
 	}
+	if program.Set != nil {
+		services[crontabName] = p.wrapSet(*program.Set)
+	}
 	return services
 }
 
@@ -138,9 +141,13 @@ func (p *process) runDaemon(ctx context.Context, run *Run) {
 }
 
 func (p *process) wrapJob(j Job) highlander.Service {
+	return cron.Wrap(p.node, p.cronJob(j), p.options(j.Child)...)
+}
+
+func (p *process) cronJob(j Job) cron.Job {
 	work := func(ctx context.Context) error { return p.runJob(ctx, j, p.beginRun(ctx, j.ID)) }
 
-	return cron.Wrap(p.node, cron.Job{
+	return cron.Job{
 		ID:         j.ID,
 		Schedule:   fmt.Sprintf("@every %ds", j.Every/time.Second),
 		Run:        work,
@@ -156,7 +163,7 @@ func (p *process) wrapJob(j Job) highlander.Service {
 			r.Err = nil // the rules compare results, and each has an error value of its own
 			p.record(func(journal *Journal) { journal.Heard = append(journal.Heard, &Heard{r, now()}) })
 		},
-	}, p.options(j.Child)...)
+	}
 }
 
 func (p *process) options(c Child) []highlander.Option {
