@@ -102,12 +102,12 @@ func (s jobSet) round(ctx context.Context, url, name string) (r setResult, err e
 	if err != nil {
 		return r, err
 	}
-	defer os.RemoveAll(dir)
+	defer func() { _ = os.RemoveAll(dir) }()
 	events, err := os.Create(filepath.Join(dir, "events"))
 	if err != nil {
 		return r, err
 	}
-	defer events.Close()
+	defer func() { _ = events.Close() }()
 
 	t := &setTrial{events: events, starts: map[int64]*tickStarts{}, setup: setSetup{
 		Who: s.who, URL: url, Jobs: s.jobs, Period: s.period, Origin: time.Now().Truncate(time.Second),

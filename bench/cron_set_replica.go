@@ -77,7 +77,7 @@ func startSetReplica(ctx context.Context, s setSetup, fail func(error)) (*setRep
 	if err := errors.Join(exeErr, setupErr, err); err != nil {
 		return nil, err
 	}
-	defer logFile.Close()
+	defer func() { _ = logFile.Close() }()
 	cmd := exec.CommandContext(ctx, exe, setMode)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(setup), os.Stderr, logFile
 	if err := cmd.Start(); err != nil {
