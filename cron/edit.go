@@ -21,7 +21,7 @@ const (
 // adoptSchedule stores the job's configured schedule in the state, if the state has another schedule or zone.
 //
 // If only the zone has changed, a daily or rarer tick keeps its local date. Otherwise the new schedule applies from
-// the time of the edit, and a tick that was due is missed, unless the new schedule has it too.
+// the time of the edit, and the ticks that were due are missed, unless the new schedule has the same.
 func (m *stateMachine) adoptSchedule(now time.Time) {
 	if !m.scheduleChanged() {
 		return
@@ -39,18 +39,30 @@ func (m *stateMachine) adoptSchedule(now time.Time) {
 	m.log.Info("job has a new schedule; not catching up", "old", m.Schedule, "old_zone", m.Zone)
 	from := earliestOf(cmp.Or(m.listedBefore, now), now)
 	if isDue(m.Next, now) {
-		// Further overdue ticks are not counted, because the state has only the next tick of the old schedule.
-		count, latest := ticksBetween(m.plan.schedule, m.Next.Add(-time.Nanosecond), now)
-		if count == 1 && latest.Equal(m.Next) {
-			from = m.Next.Add(-time.Nanosecond)
-		} else {
-			m.recordNotRun(Missed, m.Next, 1)
-			from = latestOf(from, m.Next)
+		overdue := m.overdueTicks(now)
+		if before := m.Next.Add(-time.Nanosecond); ticksIn(m.plan.schedule, before, now) == overdue {
+			m.Last = latestOf(m.Last, before)
+			m.setSchedule(m.plan)
+			return
 		}
+		m.recordNotRun(Missed, overdue.First, overdue.Count)
+		from = latestOf(from, overdue.Last)
 	}
 	m.Last = latestOf(m.Last, from)
 	m.setSchedule(m.plan)
 	m.skipToLatestTick(now)
+}
+
+// overdueTicks returns the ticks of the stored schedule from s.Next, which is due, until now. If that schedule cannot
+// be rebuilt from its text, as a custom one cannot, it returns only s.Next.
+func (s *state) overdueTicks(now time.Time) TickRange {
+	zone, _ := LoadZone(s.Zone) // the check of the first tick catches a wrong zone
+	if schedule, err := Parse(s.Schedule, zone); err == nil {
+		if ticks := ticksIn(schedule, s.Next.Add(-time.Nanosecond), now); ticks.First.Equal(s.Next) {
+			return ticks
+		}
+	}
+	return TickRange{First: s.Next.UTC(), Last: s.Next.UTC(), Count: 1}
 }
 
 func (m *stateMachine) scheduleChanged() bool {

@@ -63,6 +63,22 @@ func TestDueTickRunsIfTheNewScheduleHasItToo(t *testing.T) {
 	})
 }
 
+func TestEditAfterADowntimeRecordsEachOverdueTick(t *testing.T) {
+	for want, edited := range map[[2]string]Job{
+		{"", "01:00 missed x3"}:                               {Schedule: "45 * * * *"},
+		{"b 04:00+30m0s", "01:00 missed x2, 03:00 succeeded"}: {Zone: time.FixedZone("east", 3600)},
+	} {
+		t.Run(want[1], func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				w.serve("a", Job{})()
+				w.until("3h30m")
+				w.serve("b", edited)
+				w.expect(want[0], want[1])
+			})
+		})
+	}
+}
+
 func TestZoneOfAMoreFrequentScheduleAppliesFromTheChange(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.serve("a", Job{Schedule: "0 1,3 * * *"})()

@@ -73,7 +73,7 @@ func (c setRule) checkTicksFrom(line Line, tables []*Table) {
 		return
 	}
 	listed := Span{tables[0].Refreshed, Never}
-	if i := slices.IndexFunc(tables, func(t *Table) bool { later, _ := t.validRow(line.ID); return later != row }); i >= 0 {
+	if i := slices.IndexFunc(tables, func(t *Table) bool { later, _ := t.validRow(line.ID); return later.Every != row.Every }); i >= 0 {
 		listed.To = tables[i].From
 	}
 	if listed.From == 0 || !c.isCalm(line.ID, Span{listed.From, listed.From}) { // the job may not have had a holder
@@ -110,8 +110,8 @@ func (c setRule) isAccountedFor(line Line, ticks Span, every time.Duration) bool
 	return isRecorded || hasStarted || c.lineHasPause(line, ticks)
 }
 
-// mayEndUnrecorded reports whether a job may have had no holder from a tick until its row changed. It then
-// records only the first overdue tick: see "Catching up" in docs/reference/ticks.md.
+// mayEndUnrecorded reports whether a job may have had no holder from a tick until its row changed. If the
+// row was deleted, no holder is left to record that tick: see "Sets" in docs/reference/ticks.md.
 func (c setRule) mayEndUnrecorded(line Line, tick, end time.Duration) bool {
 	isServed := c.availabilityOf(line.Child, 0, nil).deadline(tick+line.Every) < end && c.listSymptom(Span{0, end}) == Healthy
 	return end != Never && !isServed
