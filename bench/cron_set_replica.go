@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
+	"github.com/go-redsync/redsync/v4"
 
 	"highlander"
 	"highlander/cron"
@@ -175,7 +176,7 @@ func (p *setProgram) serveGocron(ctx context.Context) error {
 	return runGocron(ctx, p.URL, p.schedule(), jobs, func() {
 		p.tell(eventReady, p.Number, time.Time{})
 		p.tell(eventServing, p.Number, time.Time{})
-	})
+	}, redsync.WithTimeoutFactor(1))
 }
 
 func (p *setProgram) serveSet(ctx context.Context) error {

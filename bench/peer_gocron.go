@@ -23,7 +23,7 @@ func serveGocron(ctx context.Context, url, id string, child highlander.ServiceFu
 }
 
 // runGocron runs jobs until ctx ends, with gocron's defaults and a distributed locker.
-func runGocron(ctx context.Context, url, schedule string, jobs map[string]gocron.Task, started func()) error {
+func runGocron(ctx context.Context, url, schedule string, jobs map[string]gocron.Task, started func(), lock ...redsync.Option) error {
 	options, err := redis.ParseURL(url)
 	if err != nil {
 		return err
@@ -31,7 +31,7 @@ func runGocron(ctx context.Context, url, schedule string, jobs map[string]gocron
 	client := redis.NewClient(options)
 	defer func() { _ = client.Close() }()
 
-	scheduler, err := gocron.NewScheduler(gocron.WithDistributedLocker(redisLocker{redsync.New(goredis.NewPool(client))}))
+	scheduler, err := gocron.NewScheduler(gocron.WithDistributedLocker(redisLocker{redsync.New(goredis.NewPool(client)), lock}))
 	if err != nil {
 		return err
 	}
@@ -48,10 +48,13 @@ func runGocron(ctx context.Context, url, schedule string, jobs map[string]gocron
 }
 
 // redisLocker does what gocron-redis-lock does as its README sets it up: it tries a redsync mutex once.
-type redisLocker struct{ mutexes *redsync.Redsync }
+type redisLocker struct {
+	mutexes *redsync.Redsync
+	options []redsync.Option
+}
 
 func (l redisLocker) Lock(ctx context.Context, key string) (gocron.Lock, error) {
-	mutex := l.mutexes.NewMutex(key, redsync.WithTries(1))
+	mutex := l.mutexes.NewMutex(key, append([]redsync.Option{redsync.WithTries(1)}, l.options...)...)
 	if err := mutex.LockContext(ctx); err != nil {
 		return nil, err
 	}
