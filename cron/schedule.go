@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/bits"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -16,8 +17,31 @@ type Schedule interface {
 }
 
 // LoadZone returns the time zone with an IANA name, such as Europe/Berlin. Unlike
-// time.LoadLocation it refuses "Local", which may differ between hosts.
-func LoadZone(name string) (*time.Location, error) { return loadZone(name, time.LoadLocation) }
+// time.LoadLocation it refuses "Local", which may differ between hosts, and it is cheap enough
+// to be called for each row of a table.
+func LoadZone(name string) (*time.Location, error) {
+	if value, _ := loadedZones.Load(name); value != nil {
+		if loaded := value.(loadedZone); time.Since(loaded.at).Abs() < zoneReuseTime {
+			return loaded.zone, nil
+		}
+	}
+	zone, err := loadZone(name, time.LoadLocation)
+	if err == nil {
+		loadedZones.Store(name, loadedZone{zone, time.Now()})
+	}
+	return zone, err
+}
+
+// zoneReuseTime lets the jobs of one list share their zones, each of which takes a file to load and kilobytes to
+// keep. It is short, so that a later list or reload gets the host's updated zone data.
+const zoneReuseTime = 10 * time.Second
+
+var loadedZones sync.Map // of loadedZone, by name
+
+type loadedZone struct {
+	zone *time.Location
+	at   time.Time
+}
 
 func loadZone(name string, load func(string) (*time.Location, error)) (*time.Location, error) {
 	const example = "Europe/Berlin"

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -15,4 +16,21 @@ func TestErrorOfAZoneNamesTzdataOnlyIfTheDataIsMissing(t *testing.T) {
 	if _, err := LoadZone("Berlin"); err == nil || !strings.HasSuffix(err.Error(), "such as UTC or Europe/Berlin is allowed") {
 		t.Errorf("for a wrong name, the error is %v", err)
 	}
+}
+
+func TestZoneIsLoadedOnceForAListAndAgainLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		load := func() *time.Location {
+			zone, err := LoadZone("Africa/Windhoek") // no parallel test uses it
+			must(t, err)
+			return zone
+		}
+		first := load()
+		if load() != first {
+			t.Error("the zone was loaded twice")
+		}
+		if time.Sleep(time.Minute); load() == first {
+			t.Error("the zone was not loaded again")
+		}
+	})
 }
