@@ -35,7 +35,8 @@ type Set struct {
 	ID string
 
 	// List returns all jobs, or an error; never only a part of them. Required. The holder calls it when it takes the
-	// set over, at the start of each minute, and for [Scheduler.Refresh]. Its context ends after 30 seconds.
+	// set over, at the start of each minute, and for [Scheduler.Refresh]. Its context ends after 30 seconds,
+	// and calls overlap only if one ignores that.
 	//
 	// A job is known by its ID, so use a key that never changes and is never given to other work.
 	//

@@ -273,11 +273,11 @@ func TestAnInvalidSetEndsItsSupervisor(t *testing.T) {
 
 func TestJobsGoOnWhileListFails(t *testing.T) {
 	for want, list := range map[string]func(context.Context, string) ([]cron.Job, error){
-		"boom":       func(context.Context, string) ([]cron.Job, error) { return nil, errors.New("boom") },
-		"panic":      func(context.Context, string) ([]cron.Job, error) { panic("boom") },
-		"within 30s": func(ctx context.Context, _ string) ([]cron.Job, error) { <-ctx.Done(); return nil, nil },
-		"ignores its context": func(context.Context, string) ([]cron.Job, error) {
-			time.Sleep(62 * time.Minute)
+		"boom":         func(context.Context, string) ([]cron.Job, error) { return nil, errors.New("boom") },
+		"panic":        func(context.Context, string) ([]cron.Job, error) { panic("boom") },
+		"not returned": func(ctx context.Context, _ string) ([]cron.Job, error) { <-ctx.Done(); return nil, nil },
+		"within 30s": func(context.Context, string) ([]cron.Job, error) {
+			time.Sleep(10 * time.Minute)
 			return nil, nil
 		},
 	} {
@@ -288,9 +288,10 @@ func TestJobsGoOnWhileListFails(t *testing.T) {
 			w.until("1h1m")
 			w.expectProblem("s", want)
 			w.setJobs(hourly("x"))
-			w.until("1h6m")
+			w.until("1h3m")
 			w.expectProblem("s", "")
 			w.expectStarts("x@01:00/a")
+			w.until("1h15m")
 		})
 	}
 }

@@ -22,10 +22,7 @@ const (
 	MaxListedJobs = 20_000
 )
 
-var (
-	errListTimeout = fmt.Errorf("it has not returned within %v", ListTimeout)
-	errListHangs   = errors.New("an earlier call ignores its context, and has not returned")
-)
+var errListTimeout = fmt.Errorf("it has not returned within %v", ListTimeout)
 
 // listCall is one call of Config.List, in a goroutine of its own.
 type listCall struct {
@@ -45,19 +42,11 @@ type list struct {
 	err        error // if set, there is no list
 }
 
-// callList starts a call of Config.List. Calls never overlap, even if one outlasts its lease.
+// callList starts a call of Config.List. A call that ignores its time-out is abandoned, because waiting for it would
+// keep every later change from taking effect.
 func (s *Set) callList(ctx context.Context, keys []cronline.RefreshKey) *listCall {
 	c := &listCall{began: time.Now(), keys: keys, returned: make(chan struct{})}
 	c.ctx, c.cancel = context.WithTimeoutCause(ctx, ListTimeout, errListTimeout)
-	previous := s.lastCall
-	if previous != nil && !isClosed(previous.returned) {
-		c.list.err = errListHangs
-		close(c.returned)
-		c.cancel()
-		return c
-	}
-
-	s.lastCall = c
 	go func() {
 		defer c.cancel()
 		defer close(c.returned)

@@ -166,7 +166,7 @@ func (h *listHolder) endCall(ctx context.Context) error {
 func (h *listHolder) finishCall(ctx context.Context, l list) error {
 	call := h.call
 	if l.err != nil {
-		h.showProblem(ctx, fmt.Errorf("%w; they go on as they were last listed", l.err))
+		h.showProblem(ctx, fmt.Errorf("%w; the last list stays in force", l.err))
 	} else if err := h.apply(ctx, l, call.began); err != nil {
 		return err
 	}

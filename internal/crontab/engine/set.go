@@ -67,9 +67,9 @@ type Set struct {
 	noteOverrun context.CancelCauseFunc
 	longestStop atomic.Int64 // a time.Duration: the longest Drain and Shutdown of any listed job so far
 
-	// Only the goroutine of the nameHolder uses these fields.
-	handedOverAt time.Time // when the crontab last left this node because of a disk error
-	lastCall     *listCall // may have outlasted its time-out, or its holder
+	// handedOverAt is when the crontab last left this node because of a disk error. Only the goroutine of the
+	// nameHolder uses it.
+	handedOverAt time.Time
 
 	updated chan struct{} // signaled when jobs has changed
 	mu      sync.Mutex
