@@ -36,6 +36,11 @@ func (m *stateMachine) adoptSchedule(now time.Time) {
 		return
 	}
 
+	if m.Schedule == (cronline.InvalidSchedule{}).String() { // the job has never had a schedule, and catches up
+		m.setSchedule(m.plan)
+		return
+	}
+
 	m.log.Info("job has a new schedule; not catching up", "old", m.Schedule, "old_zone", m.Zone)
 	from := earliestOf(cmp.Or(m.listedBefore, now), now)
 	if isDue(m.Next, now) {

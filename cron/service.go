@@ -33,6 +33,10 @@ var _ hooks.Job = (*service)(nil)
 // same lease, and the new holder continues from the saved state.
 func (s *service) Serve(ctx context.Context, control hooks.Control) error {
 	h := s.newHolder(ctx, control)
+	if h.line.Spec().Invalid != nil {
+		h.runCtx = ctx
+		return h.holdInvalid(ctx)
+	}
 	// Stop sending the attemptReports of this node's previous holder. The new holder has got them
 	// through s.unsaved, and applies them itself.
 	s.reportSender.replace(unsavedReports{})

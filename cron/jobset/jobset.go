@@ -48,7 +48,7 @@ type Set struct {
 	//   - After an error, the jobs go on as they were last listed. A node that has just taken the set over has no
 	//     such list, and leaves the set to another node if List keeps failing.
 	//
-	// The last two show as an error in the status of the set.
+	// The last two show as errors in the status, and an invalid job does so under its own id.
 	List func(ctx context.Context) ([]cron.Job, error)
 
 	// MaxRuns is how many runs may be in progress on one node; no limit if zero. Further runs wait in the order of

@@ -326,11 +326,52 @@ func TestAnInvalidJobWaitsForItsRepairAndHarmsNoOther(t *testing.T) {
 		w.serve("b")
 		w.until("1h5m")
 		w.expectStarts("good@01:00/b")
-		w.expectProblem("s", "4 of 5 jobs are invalid")
+		w.expectProblem("s", "job 5 of the list does not run")
+		w.expectProblem("s/bad", `the job is invalid: schedule "hourly"`)
+		w.expectProblem("s/twice", "listed 2 times")
+		if err := w.client.Trigger(t.Context(), "s/bad"); !strings.Contains(fmt.Sprint(err), "the job is invalid") {
+			t.Errorf("a trigger returns %v", err)
+		}
+		must(t, w.client.Pause(t.Context(), "s"))
+		must(t, w.client.Resume(t.Context(), "s"))
 		w.setJobs(hourly("bad"), hourly("good"), hourly("twice"))
 		w.until("1h7m")
 		w.expectStarts("bad@01:00/b good@01:00/b twice@01:00/b")
+		for _, id := range []string{"s", "s/bad", "s/twice"} {
+			w.expectProblem(id, "")
+		}
+	})
+}
+
+func TestAJobThatIsInvalidFromTheStartCatchesUpWhenADeployRepairsIt(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.setJobs(hourly("returning"), hourly("other"))
+		a := w.serve("a")
+		w.setJobs(job("other", "@yearly", 0))
+		w.until("1h30m")
+		w.setJobs(job("new", "hourly", 0), job("returning", "hourly", 0))
+		w.until("3h30m")
 		w.expectProblem("s", "")
+		a.stop()
+		w.setJobs(hourly("new"), hourly("returning"))
+		w.serve("b")
+		w.expectStarts("new@03:00/b returning@03:00/b")
+		w.expect("missed", fmt.Sprint(w.counts("s/new").Missed, w.counts("s/returning").Missed), "1 1")
+	})
+}
+
+func TestAJobThatBecomesInvalidFinishesItsRunAndCanBeDeleted(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.setJobs(job("x", "@hourly", 10*time.Minute))
+		w.serve("a")
+		w.until("1h1m")
+		w.setJobs(job("x", "hourly", 0))
+		w.until("1h15m")
+		w.expectProblem("s/x", "the job is invalid")
+		w.expect("succeeded", fmt.Sprint(w.counts("s/x").Succeeded), "1")
+		w.setJobs()
+		w.until("1h17m")
+		w.expectIDs("s")
 	})
 }
 

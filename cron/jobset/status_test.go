@@ -64,8 +64,8 @@ func TestStatusHasOneProblemForWhatAllJobsShare(t *testing.T) {
 		"healthy":       {func(*world, *replica) {}, ""},
 		"List fails":    {func(w *world, _ *replica) { failList(w) }, "s: stuck"},
 		"empty list":    {func(w *world, _ *replica) { w.setJobs() }, "s: stuck"},
-		"invalid job":   {func(w *world, _ *replica) { w.setJobs(job("0", "nonsense", 0), hourly("1")) }, "s: stuck"},
-		"duplicate job": {func(w *world, _ *replica) { w.setJobs(hourly("0"), hourly("0"), hourly("1")) }, "s: stuck"},
+		"invalid job":   {func(w *world, _ *replica) { w.setJobs(job("0", "nonsense", 0), hourly("1")) }, "s/0: stuck"},
+		"duplicate job": {func(w *world, _ *replica) { w.setJobs(hourly("0"), hourly("0"), hourly("1")) }, "s/0: stuck"},
 		"paused":        {func(w *world, _ *replica) { must(w.t, w.client.Pause(w.t.Context(), "s")) }, "s: paused"},
 		"no replica":    {func(_ *world, r *replica) { r.stop() }, "s: no holder"},
 		"first List fails": {func(w *world, r *replica) {
@@ -169,7 +169,7 @@ func TestResetOfASetSharesOnePoll(t *testing.T) {
 		if polls.Load() > 10 {
 			t.Errorf("the reset has inspected the cluster %d times", polls.Load())
 		}
-		w.expectVerdict("s: stuck")
+		w.expectVerdict("s/0: stuck")
 	})
 }
 

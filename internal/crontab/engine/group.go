@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -95,6 +96,11 @@ func (g *group) open(job Job, join *cronline.Join) *cron.Scheduler {
 func (g *group) isOpen(id string) bool {
 	l := g.lines[id]
 	return l != nil && l.isOpen()
+}
+
+// hasOpened reports whether isOpen is true for all jobs.
+func (g *group) hasOpened(jobs []Job) bool {
+	return !slices.ContainsFunc(jobs, func(job Job) bool { return !g.isOpen(job.ID) })
 }
 
 // isReadyToRename reports whether id is the former id of a job whose id was changed by an edit, and

@@ -30,6 +30,7 @@ type Job struct {
 
 	index        int       // the job's position in the argument of [Set.Update], or in the list
 	listedBefore time.Time // see [cronline.Spec.ListedBefore]
+	invalid      error     // see [cronline.Spec.Invalid]
 
 	// inSet derives these fields from the exported fields and the crontab's name.
 	origin   cronline.Origin

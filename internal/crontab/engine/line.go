@@ -78,6 +78,7 @@ func (l *line) open(job Job, join *cronline.Join) bool {
 	l.closed, l.readyToRename, l.spec.IsUnlisted = false, false, false
 	l.spec.Job = new(job.Job)
 	l.spec.Origin, l.spec.DateZone, l.spec.ListedBefore = job.origin, job.DateZone, job.listedBefore
+	l.spec.Invalid = job.invalid
 	if join != nil {
 		l.spec.Join = join
 	}

@@ -37,9 +37,9 @@ type listCall struct {
 
 // list is the checked result of a call of Config.List.
 type list struct {
-	all, valid []Job
-	invalid    error // describes the jobs that are not valid, or is nil
-	err        error // if set, there is no list
+	valid, invalid []Job
+	err            error // if set, there is no list
+	badIDs         error // describes the jobs that are left out because of their ids, or is nil
 }
 
 // callList starts a call of Config.List. A call that ignores its time-out is abandoned, because waiting for it would
@@ -88,26 +88,32 @@ func (s *Set) check(jobs []cron.Job) (l list) {
 	for _, job := range jobs {
 		uses[job.ID]++
 	}
-	l.all, l.valid = make([]Job, len(jobs)), make([]Job, 0, len(jobs))
-	var first error
+	l.valid = make([]Job, 0, len(jobs))
 	for i, job := range jobs {
 		id := job.ID
 		job.ID, job.Logger = JobID(s.Name, id), cmp.Or(job.Logger, s.Logger)
-		l.all[i] = Job{Job: job, index: i, origin: cronline.Origin{Crontab: s.Name}}
+		if err := cmp.Or(highlander.ValidateID(id), highlander.ValidateID(job.ID)); err != nil {
+			l.badIDs = cmp.Or(l.badIDs, fmt.Errorf("job %d of the list does not run: Job.ID: %w", i+1, err))
+			continue
+		}
 
-		err := job.Validate()
-		if idErr := highlander.ValidateID(id); idErr != nil {
-			err = fmt.Errorf("job %d of the list: Job.ID: %w", i+1, idErr)
-		} else if uses[id] > 1 {
-			err = fmt.Errorf("job %q is listed %d times", job.ID, uses[id])
+		fault := errors.Unwrap(job.Validate()) // without the id
+		switch count := uses[id]; count {
+		case 0: // a duplicate that has been handled
+			continue
+		case 1:
+		default:
+			fault, uses[id] = fmt.Errorf("its id is listed %d times", count), 0
 		}
-		if first = cmp.Or(first, err); err == nil {
-			l.valid = append(l.valid, l.all[i])
+		listed := Job{Job: job, index: i, origin: cronline.Origin{Crontab: s.Name}}
+		if fault == nil {
+			l.valid = append(l.valid, listed)
 			s.allowToStop(job)
+			continue
 		}
-	}
-	if first != nil {
-		l.invalid = fmt.Errorf("%d of %d jobs are invalid, and do not run: %w", len(l.all)-len(l.valid), len(l.all), first)
+		listed.invalid = cronline.InvalidError(fault)
+		listed.Job = cron.Job{ID: job.ID, Custom: cronline.InvalidSchedule{}, Run: func(context.Context) error { return fault }, Logger: job.Logger}
+		l.invalid = append(l.invalid, listed)
 	}
 	return l
 }

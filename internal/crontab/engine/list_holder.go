@@ -33,6 +33,10 @@ var errNotSet = errors.New("the id has a checkpoint that is not a set's, or is o
 type listHolder struct {
 	*nameHolder
 
+	// invalid holds the ids of the invalid jobs. It is a group of its own, because a job that has become invalid may
+	// still be finishing a run.
+	invalid *group
+
 	call    *listCall             // nil between two calls
 	asked   []cronline.RefreshKey // the requests that the next call answers
 	listAt  time.Time             // when the next call is due without a request
@@ -61,6 +65,8 @@ func (h *listHolder) hold(ctx context.Context) (err error) {
 	pause, _ := cronline.CutPause(h.stored)
 	h.pause.Store(new(pause.At(time.Now())))
 	h.savePause = h.save
+	h.invalid = newGroup(h.values, h.set, h.lease, h.options)
+	h.invalid.changed = h.changed
 
 	defer func() { h.end(cmp.Or(context.Cause(ctx), h.failedCheck)) }()
 	if err = h.save(ctx); err == nil { // a new set is known as such before it has jobs
@@ -101,6 +107,7 @@ func (h *listHolder) hold(ctx context.Context) (err error) {
 // end stops the jobs, and the call of Config.List.
 func (h *listHolder) end(cause error) {
 	h.group.end(cause)
+	h.invalid.end(cause)
 	if call := h.call; call != nil {
 		call.cancel()
 		h.set.serving.Go(func() {
@@ -187,21 +194,21 @@ func (h *listHolder) finishCall(ctx context.Context, l list) error {
 // apply lets the valid jobs of l start runs, and keeps all other jobs from doing so. began is when l was asked for.
 func (h *listHolder) apply(ctx context.Context, l list, began time.Time) error {
 	var report highlander.Report
-	if h.jobs == nil || slices.ContainsFunc(l.valid, func(job Job) bool { return !h.isOpen(job.ID) }) {
+	if h.jobs == nil || !h.hasOpened(l.valid) || !h.invalid.hasOpened(l.invalid) {
 		var err error
 		if report, err = h.inspect(ctx); err != nil {
 			return err
 		}
 	}
 
-	problem := l.invalid
-	if kept := h.keptDespite(l, report); len(kept) > 0 {
-		l.all = kept
-		problem = fmt.Errorf("the list is empty; its %d former jobs do not run, and are retired if it stays empty for an hour", len(idsOf(kept)))
+	all, problem := append(append([]Job{}, l.valid...), l.invalid...), l.badIDs // never nil: see keptDespite
+	if kept := h.keptDespite(all, report); len(kept) > 0 {
+		all = kept
+		problem = cmp.Or(problem, fmt.Errorf("the list is empty; its %d former jobs do not run, and are retired if it stays empty for an hour", len(kept)))
 	}
 	h.showProblem(ctx, problem)
 
-	isListed := idsOf(l.all)
+	isListed := idsOf(all)
 	for _, job := range h.jobs {
 		if isListed[job.ID] {
 			continue
@@ -211,21 +218,23 @@ func (h *listHolder) apply(ctx context.Context, l list, began time.Time) error {
 			line.unlist()
 		}
 	}
-	h.jobs, h.pauses = l.all, retry.Backoff{First: firstRetry, Max: retryInterval}
+	h.jobs, h.pauses = all, retry.Backoff{First: firstRetry, Max: retryInterval}
 	h.closeAllBut(l.valid)
+	h.invalid.closeAllBut(l.invalid)
 
 	listedBefore := h.latest.At
 	if listedBefore.IsZero() || listedBefore.After(began) {
 		listedBefore = began.Round(0)
 	}
-	h.openAll(l.valid, report, listedBefore)
+	h.openAll(h.group, l.valid, report, listedBefore)
+	h.openAll(h.invalid, l.invalid, report, listedBefore)
 	h.latest.At = began.Round(0)
 	return nil
 }
 
-// keptDespite returns the jobs that are not retired yet although l is empty: see emptyListWait.
-func (h *listHolder) keptDespite(l list, report highlander.Report) []Job {
-	if len(l.all) > 0 {
+// keptDespite returns the jobs that are not retired yet although none is listed: see emptyListWait.
+func (h *listHolder) keptDespite(listed []Job, report highlander.Report) []Job {
+	if len(listed) > 0 {
 		h.emptySince = time.Time{}
 		return nil
 	}
@@ -237,15 +246,15 @@ func (h *listHolder) keptDespite(l list, report highlander.Report) []Job {
 			former = append(former, Job{ID: r.ID})
 		}
 	}
-	if len(idsOf(former)) < 2 || time.Since(h.emptySince) >= emptyListWait {
+	if len(former) < 2 || time.Since(h.emptySince) >= emptyListWait {
 		return nil
 	}
 	return former
 }
 
-// openAll starts or updates the jobs. A job that is not served yet continues from its own last tick if the report
+// openAll starts or updates the jobs in g. A job that is not served yet continues from its own last tick if the report
 // has its state. Otherwise it is new, or was retired, and its ticks count from listedBefore.
-func (h *listHolder) openAll(jobs []Job, report highlander.Report, listedBefore time.Time) {
+func (h *listHolder) openAll(g *group, jobs []Job, report highlander.Report, listedBefore time.Time) {
 	known := make(map[string]*highlander.IDStatus, len(report.IDs))
 	for i, id := range report.IDs {
 		known[id.ID] = &report.IDs[i]
@@ -253,13 +262,13 @@ func (h *listHolder) openAll(jobs []Job, report highlander.Report, listedBefore 
 	for _, job := range jobs {
 		job.listedBefore = listedBefore
 		id := known[job.ID]
-		if h.isOpen(job.ID) || id != nil && len(id.Checkpoint) > 0 {
-			h.open(job, nil)
+		if g.isOpen(job.ID) || id != nil && len(id.Checkpoint) > 0 {
+			g.open(job, nil)
 			continue
 		}
-		h.open(job, &cronline.Join{After: listedBefore})
+		g.open(job, &cronline.Join{After: listedBefore})
 		if id == nil || id.Holder.Node == "" { // otherwise this node may never get the lease
-			h.joining = append(h.joining, h.lines[job.ID])
+			h.joining = append(h.joining, g.lines[job.ID])
 		}
 	}
 }

@@ -151,6 +151,7 @@ func problemOfRuns(id highlander.IDStatus, job cron.Status, now time.Time) *Prob
 	for _, p := range JobProblems(id, job, now) {
 		switch {
 		case p.Kind == LongQueued, p.Kind == Paused && job.PausedByCrontab:
+		case p.Kind == Overdue && id.Holder.Node == "": // see missesJob
 		case p.Kind == Overdue && now.Sub(id.Holder.Since) <= overdueAfter: // a take-over of many jobs takes a while
 		case p.Kind == TickMissed && job.Queued:
 			p.Detail += "; the next tick waits for other runs of its set; set a Job.Timeout, or raise Set.MaxRuns"
@@ -167,6 +168,10 @@ func problemOfRuns(id highlander.IDStatus, job cron.Status, now time.Time) *Prob
 // problemOfJob returns the problem of a job of s, or the zero value. ofSet is the problem of s itself.
 func (s *setState) problemOfJob(id highlander.IDStatus, job jobFacts, ofSet Problem, cluster clusterState, members []member, now time.Time) Problem {
 	if id.Holder.Node == "" && !s.missesJob(id, job, ofSet, now) {
+		// A job that an empty list holds back has not recovered from its failure.
+		if p := job.problem; p != nil && ofSet.Kind == Stuck && (p.Kind == RunFailed || p.Kind == TickMissed) {
+			return *p
+		}
 		return Problem{}
 	}
 
@@ -190,7 +195,7 @@ func (s *setState) problemOfJob(id highlander.IDStatus, job jobFacts, ofSet Prob
 }
 
 // missesJob reports whether it is a problem that a job of s has no holder. A set stores no list, so the job may be
-// invalid, which is the set's error, or be unlisted and about to be retired, or be about to follow the set. It is a
+// held back by an empty list, which is the set's error, or be unlisted and about to be retired, or be about to follow the set. It is a
 // problem once a set without an error has left the job's tick overdue, or if the job's lease has ended in a failure.
 func (s *setState) missesJob(id highlander.IDStatus, job jobFacts, ofSet Problem, now time.Time) bool {
 	if s.id.Holder.Node == "" {
