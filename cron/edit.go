@@ -28,7 +28,11 @@ func (m *stateMachine) adoptSchedule(now time.Time) {
 	}
 	m.EditedAt, m.changed = milliOf(now), true
 
-	if m.NotBefore = m.nextTickInZoneOf(m.plan); m.NotBefore != 0 {
+	first := m.nextTickInZoneOf(m.plan)
+	if first == 0 {
+		m.missHeldTick()
+	}
+	if m.NotBefore = first; first != 0 {
 		tick := m.NotBefore.time()
 		m.log.Info("job has a new zone; its next tick keeps its date", "old_zone", m.Zone, "tick", m.format(tick))
 		m.Last = earliestOf(m.Last, tick.Add(-time.Nanosecond)) // Last may be the time of a deploy, and not a tick

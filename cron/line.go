@@ -92,6 +92,7 @@ func (m *stateMachine) noteEdit(now time.Time) {
 // does not continue old retries.
 func (m *stateMachine) join(j *cronline.Join) {
 	m.endRetries()
+	m.missHeldTick()
 	before := m.state
 	if former, err := decodeState(j.Former); err == nil {
 		before = former

@@ -56,15 +56,46 @@ func (m *stateMachine) pause(now time.Time, end unixMilli) {
 }
 
 func (m *stateMachine) beginPause(now time.Time, byCrontab bool) {
-	m.missQueuedTicks(now) // queued ticks were due before the pause, so they count as missed
+	if m.runsFunctions {
+		m.holdQueuedTick(now)
+	} else {
+		m.missQueuedTicks(now) // queued ticks were due before the pause, so they count as missed
+	}
 	m.Paused, m.ByCrontab, m.PausedUntil, m.changed = true, byCrontab, 0, true
 	m.setLast(m.plan, m.Last)
 }
 
-// endPause ends the pause as of the given time. The ticks up to then do not run.
+// holdQueuedTick keeps the queued tick of a set's job due during a pause. An operator who pauses a set for a moment
+// would otherwise cost thousands of jobs their tick. A command is not held, because it takes its period from the clock.
+func (m *stateMachine) holdQueuedTick(now time.Time) {
+	if ticks := m.queuedTicks(now); ticks.Count > 0 {
+		m.recordNotRun(Missed, ticks.First, ticks.Count-1)
+		m.Last, m.Held = ticks.Last.Add(-time.Nanosecond), true
+	}
+}
+
+// missHeldTick records the tick of holdQueuedTick as missed, and reports whether there was one.
+func (m *stateMachine) missHeldTick() bool {
+	if !m.Held {
+		return false
+	}
+	tick := m.heldTick()
+	m.recordNotRun(Missed, tick, 1)
+	m.Last, m.Held = tick, false
+	return true
+}
+
+func (s *state) heldTick() time.Time { return s.handledUntil().Add(time.Nanosecond) }
+
+// endPause ends the pause as of the given time. The ticks up to then do not run, except for a held tick that no other
+// has followed.
 func (m *stateMachine) endPause(at time.Time) {
-	last := m.Last
-	if ticks := ticksIn(m.plan.schedule, m.handledUntil(), at); ticks.Count > 0 {
+	if m.Held && isDue(nextTick(m.plan.schedule, m.heldTick()), at) {
+		m.missHeldTick()
+	}
+	last, isHeld := m.Last, m.Held
+	m.Held = false
+	if ticks := ticksIn(m.plan.schedule, m.handledUntil(), at); ticks.Count > 0 && !isHeld {
 		m.log.Info("ticks fell into a pause, and do not run", "tick", m.format(ticks.First), "ticks", ticks.Count)
 		m.count(countPaused, ticks.Count)
 		m.PausedTicks = storedRange{milliOf(ticks.First), milliOf(ticks.Last), ticks.Count}

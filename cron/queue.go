@@ -82,18 +82,22 @@ func (m *stateMachine) markQueued(tick time.Time) {
 }
 
 // missQueuedTicks records the due ticks as missed if the job is waiting in the queue, and reports
-// whether there were any.
+// whether there were any. That includes a tick that is held during a pause.
 func (m *stateMachine) missQueuedTicks(now time.Time) bool {
-	waits := m.isQueued() || m.queueClient.isWaiting()
-	if !waits || !isDue(m.Next, now) {
-		return false
+	ticks := m.queuedTicks(now)
+	if ticks.Count > 0 {
+		m.recordNotRun(Missed, ticks.First, ticks.Count)
+		m.setLast(m.plan, ticks.Last)
 	}
-	count, latest := ticksBetween(m.plan.schedule, m.handledUntil(), now)
-	if count > 0 {
-		m.recordNotRun(Missed, m.Next, count)
-		m.setLast(m.plan, latest)
+	return ticks.Count > 0 || m.missHeldTick()
+}
+
+// queuedTicks returns the due ticks if the job is waiting in the queue.
+func (m *stateMachine) queuedTicks(now time.Time) TickRange {
+	if waits := m.isQueued() || m.queueClient.isWaiting(); !waits || !isDue(m.Next, now) {
+		return TickRange{}
 	}
-	return count > 0
+	return ticksIn(m.plan.schedule, m.handledUntil(), now)
 }
 
 // queuedCause returns the Error of a series of missed ticks whose newest tick waited in the queue.

@@ -445,6 +445,31 @@ func TestRequestsAddressTheSetOrOneJob(t *testing.T) {
 	})
 }
 
+func TestAPauseHoldsTheQueuedTicks(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.maxRuns = 1
+		daily := func(id string) cron.Job { return job(id, "2 1 * * *", 0) }
+		edited, kept := daily("edited"), []cron.Job{job("slow", "1 1 * * *", 10*time.Minute), daily("held"), daily("triggered"), job("overtaken", "2 * * * *", 0)}
+		w.setJobs(append(kept, edited)...)
+		w.until("30m")
+		a := w.serve("a")
+		w.until("1h5m")
+		must(t, w.client.Pause(t.Context(), "s"))
+		w.until("1h20m")
+		must(t, w.client.TriggerTick(t.Context(), "s/triggered", w.begin.Add(62*time.Minute)))
+		edited.Schedule = "3 1 * * *"
+		w.setJobs(append(kept, edited)...)
+		w.until("2h30m")
+		w.serve("b")
+		a.stop()
+		must(t, w.client.Resume(t.Context(), "s"))
+		w.until("2h40m")
+		w.expectStarts("held@01:02/b slow@01:01/a triggered@01:02/a")
+		w.expect("overtaken", fmt.Sprint(w.counts("s/overtaken")), fmt.Sprint(cron.Counts{Missed: 1, Paused: 1}))
+		w.expect("edited", fmt.Sprint(w.counts("s/edited")), fmt.Sprint(cron.Counts{Missed: 1}))
+	})
+}
+
 func TestQueuedRunsKeepTheirTimeoutAndSurviveADeploy(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		const count = 600
